@@ -799,7 +799,7 @@ $ objctl get name:model-7 copy.bin
 Store a model's folder, and get it on any node:
 
 ```
-$ objctl put ./bert --name models/bert
+$ objctl put ./bert --name models/bert --delete
 $ objctl get name:models/bert/ ./copy
 ```
 

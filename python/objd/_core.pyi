@@ -121,9 +121,9 @@ class Client:
     def _get_many(self, keys: tuple[str | Id | Ticket, ...], timeout: float | None,
                   if_exists: bool = False) -> tuple[list[Pin | int], str]: ...
 
-@final
 def gap_text(gaps: int) -> str: ...
 
+@final
 class Pages:
     def __new__(cls, client: Client, prefix: str | None, after: str | None,
                 delimiter: str | None = None) -> Pages: ...

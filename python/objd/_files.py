@@ -25,7 +25,7 @@ from objd._calls._batches import Deadline
 from objd._core import Id, bytes_to_fill
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
-from objd._folders import Folders, is_gone
+from objd._folders import Folders, is_gone, is_mark
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
 from objd._reads._listing import Entry, Gap
 from objd._scope import Scope
@@ -275,7 +275,12 @@ class Files:
         singly = [str(each.name) for each in entries if has_parts(each) and not is_gone(each)]
         if Gap.OLD in gaps:
             singly += [str(each.name) for each in gone]
-        count = sum(map(self.remove, singly)) + self.store.delete_prefix(prefix)
+        count = sum(map(self.remove, singly))
+        if any(map(is_mark, entries)):  # they go last, or what is left would look whole
+            done = set(singly)
+            ids = [each.id for each in entries if not is_mark(each) and each.name not in done]
+            count += self.store.delete_many(ids, return_exceptions=True).count(None)
+        count += self.store.delete_prefix(prefix)
         self._free_parts(gone)
         return count
 

@@ -48,8 +48,8 @@ class FileSystem(AbstractFileSystem):
     """The named objects of a cluster as files. `store`, or `socket`, names the daemon.
 
     `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
-    parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has the
-    files that are there, and neither waits nor fails for others.
+    parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has
+    the files that are there, and neither waits nor fails for others.
     """
 
     protocol = "objd"
@@ -107,7 +107,7 @@ class FileSystem(AbstractFileSystem):
         listed = self._list(prefix + (_beginning or ""), "/" if maxdepth == 1 else None)
         found = {name: each for name, each in listed.items() if withdirs or each["type"] == "file"}
         for name in listed if withdirs else ():
-            while (name := name.rpartition("/")[0]) and len(name) >= len(path) and name not in found:
+            while len(name := name.rpartition("/")[0]) >= max(len(path), 1) and name not in found:
                 found[name] = _directory_info(name)
         names = sorted(name for name in found
                        if maxdepth is None or name.count("/", len(prefix)) < maxdepth)

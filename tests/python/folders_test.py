@@ -59,9 +59,10 @@ def names(node):
 
 
 @contextlib.contextmanager
-def stuck_put(node, name, *options):
-    """Yields a put of LARGE that waits for room."""
-    command = [*node.objctl, "--timeout", "60000", "put", write("large", LARGE), "--name", name]
+def stuck_put(node, name, *options, tree=LARGE):
+    """Yields a put that waits for room."""
+    source = write(f"put-{os.urandom(4).hex()}", tree)
+    command = [*node.objctl, "--timeout", "60000", "put", source, "--name", name]
     with subprocess.Popen([*command, *options]) as process:
         try:
             wait_until(lambda: node.status()["waiting"]["creates"])
@@ -100,8 +101,7 @@ def test_an_unfinished_put_blocks_readers_until_another_covers_it(cluster):
 def test_a_mark_above_a_folder_blocks_only_the_folders_that_it_names(cluster):
     writer, reader = add(cluster, "16M", "64M")
     put(reader, SMALL, "top/other")
-    write("large", {"a/x": b"x", "a/y/z": b"z"})
-    with stuck_put(writer, "top"):
+    with stuck_put(writer, "top", tree=LARGE | {"a/x": b"x", "a/y/z": b"z"}):
         pass
     assert "name:top/ has not finished" in get(reader, "top/a/y/")
     assert get(reader, "top/other/") == SMALL
@@ -137,10 +137,30 @@ def test_a_failing_put_keeps_its_mark_only_beside_a_file_that_it_has_replaced(cl
 
 def test_a_put_fails_if_its_folder_is_replaced_meanwhile(cluster):
     small, large = add(cluster, "16M", "64M")
-    with stuck_put(small, "m") as first:
+    with stuck_put(small, "m", tree={f"f{n:02}": bytes(MIB) for n in range(64)}) as first:
         put(large, SMALL, "m", "--delete")  # which makes room for the first
         assert first.wait(support.DEADLINE) == 1
     assert get(large, "m/") == SMALL
+
+
+def test_delete_takes_the_files_of_an_earlier_put_that_ends_before_it(cluster):
+    nodes = add(cluster, "32M", "32M")
+    for number, node in enumerate(nodes):
+        node.store.put(f"filler{number}", bytes(16 * MIB), keep=True)
+    other = {f"g{name}": data for name, data in LARGE.items()}
+    with (stuck_put(nodes[0], "m") as first,
+          stuck_put(nodes[1], "m", "--delete", tree=other) as last):
+        for number, process in enumerate([first, last]):
+            nodes[0].store.delete(f"filler{number}")
+            assert process.wait(support.DEADLINE) == 0
+    assert names(nodes[0]) == [f"m/{name}" for name in other]
+
+
+def test_the_mark_of_delete_names_the_folders_that_it_will_remove(cluster):
+    [node] = add(cluster, "16M")
+    put(node, SMALL, "m/old")
+    with stuck_put(node, "m", "--delete"):
+        assert "has not finished" in get(node, "m/old/")
 
 
 def test_delete_leaves_what_was_put_and_replace_warns(cluster):
@@ -162,6 +182,18 @@ def test_a_get_with_a_timeout_awaits_a_folder(cluster, name):
             waiting.wait(0.5)
         put(writer, SMALL, "m")
     assert waiting.returncode == 0 and read("out") == SMALL
+
+
+@pytest.mark.parametrize("name", ["m", "m/file"])
+def test_a_get_with_a_timeout_goes_on_waiting_after_a_restart_of_the_directory(cluster, name):
+    first, reader = add(cluster, "16M", "16M")
+    with subprocess.Popen([*reader.objctl, "--timeout", "60000", "get", "name:m", "o"]) as waiting:
+        for step in first.kill, first.start:
+            with pytest.raises(subprocess.TimeoutExpired):
+                waiting.wait(3)
+            step()
+        first.store.put(name, b"1")
+        assert waiting.wait(20) == 0
 
 
 def test_a_listing_warns_only_of_its_own_range_and_a_removal_takes_silent_files(cluster, caplog):
@@ -218,14 +250,19 @@ def test_a_node_that_is_alone_has_a_gap_only_after_a_crash(cluster):
     assert get(node, "m/") == SMALL
 
 
-def test_a_stop_of_the_first_node_that_loses_files_is_a_gap(cluster):
-    first, second = add(cluster, "16M", "16M")
+@pytest.mark.parametrize("has_storage", [False, True])
+def test_a_stop_of_the_first_node_is_a_gap_only_if_it_loses_files(cluster, has_storage):
+    first, second = add(cluster, "16M", "16M", has_storage=has_storage)
     put(second, SMALL, "m")
     put(first, {"more": b"1"}, "m", "--replace")
     first.stop()
     first.start()
     wait_until(lambda: second.works("ls", "--cluster"))
-    assert "--partial" in get(second, "m/")
+    if has_storage:
+        first.restart()  # before any object is in its memory
+        wait_until(lambda: get(second, "m/") == SMALL | {"more": b"1"})
+    else:
+        assert "--partial" in get(second, "m/")
 
 
 @pytest.mark.parametrize("command", ["rm", "put", "python"])
@@ -279,12 +316,31 @@ def test_a_large_script_keeps_its_bit_and_gives_ranges(cluster):
 def test_a_removal_that_misses_its_folder_says_so(cluster, words):
     [node] = add(cluster, "16M")
     put(node, SMALL, "a//b")
+    node.store.put("a/b/", b"")  # as mkdir of objd:// does
     done = call(node, "rm", *words)
+    node.store.delete("a/b/")
     assert done.returncode == 1 and "rm --prefix a/b/" in done.stderr
     done = call(node, "rm", "name:a/b")
     assert done.returncode == 0 and "rm --prefix a/b/" in done.stderr
     assert call(node, "rm", "--prefix", "a/b/").stdout == f"deleted {len(SMALL)} objects\n"
     assert not names(node) and call(node, "rm", *words).returncode == 0
+
+
+def test_a_removal_without_a_slash_marks_its_folder(cluster):
+    [node] = add(cluster, "16M")
+    put(node, SMALL, "m")
+    before = node.status()["counters"]["puts"]
+    assert call(node, "rm", "--prefix", "m").stdout == f"deleted {len(SMALL)} objects\n"
+    assert node.status()["counters"]["puts"] == before + 1 and not names(node)
+
+
+def test_a_removal_in_python_takes_a_mark_last(cluster, monkeypatch):
+    [node] = add(cluster, "16M")
+    with stuck_put(node, "m"):
+        pass
+    monkeypatch.setattr(objd.Store, "delete_prefix", lambda *_: 0)
+    Files(node.store).remove_all("m/")
+    assert [name[:12] for name in names(node)] == ["m/.objd-put-"]
 
 
 def test_a_folder_that_is_too_deep_or_too_linked_is_refused(cluster):

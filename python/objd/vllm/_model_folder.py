@@ -17,12 +17,14 @@ _MALFORMED = ValueError, TypeError, KeyError, AttributeError
 
 def describe(files: Files, folder: str) -> tuple[list[Version], dict[str, Stored]]:
     """Returns the files that hold the weights, and their tensors in the order of their bytes."""
+    before = None
     while True:
         listed = {str(entry.name): entry.version for entry in files.folders.finished(folder + "/")}
         versions, tensors = _describe(files, folder, listed)
-        # A put has begun since the listing if a file differs.
-        if all(listed.get(file.name) == file.number for file in versions):
+        # A put has begun since the listing if a file differs. No listing has a file put by its id.
+        if listed == before or all(listed.get(file.name) == file.number for file in versions):
             return versions, tensors
+        before = listed
 
 
 def _describe(files: Files, folder: str,

@@ -137,6 +137,11 @@ def test_the_index_names_the_files_of_a_folder(nodes, part_size):
     assert_same(folder_reads(nodes[1]), {**MIXED, "last": torch.ones(2)})
 
 
+def test_a_file_that_was_put_by_its_id_is_read_although_no_listing_has_it(node):
+    node.put(objd.Id.from_name("m/model.safetensors"), safetensors.torch.save(MIXED))
+    assert_same(folder_reads(node), MIXED)
+
+
 @pytest.mark.parametrize("part_size", [100, MIB])
 def test_a_replaced_file_is_never_mixed_with_the_old_one(nodes, part_size):
     files = Files(nodes[0], part_size=part_size)

@@ -30,7 +30,7 @@ class FolderPut {
     const StoredFiles files = writer.files();
     OBJ_TRY(found_, files.list(prefix_));
     OBJ_DO(check(files));
-    paths_ = MarkedPaths(local_.names, prefix_);
+    paths_ = changed_paths();
     has_mark_ = true;
     OBJ_DO(put_mark(files));
     const Interruption interruption;
@@ -102,6 +102,13 @@ class FolderPut {
     return {};
   }
 
+  [[nodiscard]] MarkedPaths changed_paths() const {
+    if (!options_.removes_others) return {local_.names, prefix_};
+    std::set<std::string> names = local_.names;
+    for (const StoredFile& other : others_) names.emplace(name_in(other.object));
+    return {names, prefix_};
+  }
+
   Outcome<void> put_mark(const StoredFiles& files) const {
     const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options_, 0));
     Outcome<void> put = paths_.put({files.client(), timeout_ms}, mark_, library_options(options_));
@@ -128,12 +135,12 @@ class FolderPut {
       const bool is_over =
           !paths && !mark.is_gone() && files.probe(mark.object).status == OBJ_ENOTFOUND;
       if (is_covered || is_over || options_.removes_others) marks.push_back(mark.object.id);
-      if (paths && !is_covered) rivals.push_back(*paths);
+      if (!paths || !is_covered) rivals.push_back(paths.value_or(MarkedPaths()));
     }
     if (options_.removes_others) {
-      OBJ_TRY(const bool are_all_found, add_files_of(rivals, files));
-      if (!are_all_found) marks.clear();
       OBJ_DO(files.unlink(others_));
+      OBJ_TRY(const bool are_all_found, remove_files_of(rivals, files));
+      if (!are_all_found) marks.clear();
     }
     if (marks.size() < found_.marks.size()) {
       warn("put name:" + prefix_,
@@ -143,24 +150,29 @@ class FolderPut {
     }
     OBJ_DO(files.free_parts(written_.revived));
     OBJ_DO(files.erase(marks, "put name:" + prefix_));
+    // A rival may have finished just before the end of its mark.
+    if (options_.removes_others && !marks.empty()) OBJ_DO(remove_files_of(rivals, files));
     return files.erase({&mark_.id, 1}, "put name:" + prefix_);
   }
 
   // Such puts may have gone on since this one began. Returns false if a later put has a mark, whose
   // files cannot be told from theirs.
-  Outcome<bool> add_files_of(const std::vector<MarkedPaths>& rivals, const StoredFiles& files) {
+  Outcome<bool> remove_files_of(const std::vector<MarkedPaths>& rivals, const StoredFiles& files) {
     if (rivals.empty()) return true;
     OBJ_TRY(const FolderListing now, files.list(prefix_));
     for (const auto& [name, mark] : now.marks) {
       if (!found_.marks.contains(name) && name != name_in(mark_)) return false;
     }
+    std::vector<StoredFile> theirs;
     for (const auto& [name, file] : now.files) {
       const auto old = found_.files.find(name);
       const bool is_new = old == found_.files.end() || old->second.version != file.version;
       if (!is_new || !file.exists() || local_.names.contains(name)) continue;
       const auto names_it = [&](const MarkedPaths& each) { return each.has(name_in(file.object)); };
-      if (std::ranges::any_of(rivals, names_it)) others_.push_back(file);
+      if (std::ranges::any_of(rivals, names_it)) theirs.push_back(file);
     }
+    others_.insert(others_.end(), theirs.begin(), theirs.end());
+    OBJ_DO(files.unlink(theirs));
     return true;
   }
 

@@ -46,7 +46,8 @@ class PrefixRemoval {
       marks_found_++;
       return true;
     }
-    if (!std::exchange(has_begun_, true)) mark_folder();
+    const bool is_in_folder = std::string_view(item.entry.name).starts_with(folder_);
+    if (is_in_folder && !std::exchange(has_begun_, true)) mark_folder();
     if (std::string_view(item.entry.scope).starts_with(kPartsScopePrefix)) {
       // A plain delete would free only its manifest. It takes those that cannot be removed here.
       const auto file = files_.file_of(object_named(item.entry.name), item);
@@ -66,10 +67,9 @@ class PrefixRemoval {
   // A removal must also work on a node that takes no puts.
   void mark_folder() {
     constexpr int32_t kRoomMs = 100;
-    if (!prefix_.ends_with('/')) return;
     obj_put_options how = OBJ_PUT_OPTIONS_INIT;
     how.scope = "";
-    if (MarkedPaths().put({files_.client(), kRoomMs}, new_mark(prefix_), how)) marks_found_++;
+    if (MarkedPaths().put({files_.client(), kRoomMs}, new_mark(folder_), how)) marks_found_++;
   }
 
   // remove_rest() tells of other users' objects.
@@ -105,6 +105,7 @@ class PrefixRemoval {
   const std::string prefix_;
   const GlobalOptions& global_;
   const std::string what_ = "rm --prefix " + prefix_;
+  const std::string folder_ = prefix_.ends_with('/') ? prefix_ : prefix_ + "/";
   bool has_begun_ = false;
   std::vector<obj_id> ids_;
   std::vector<StoredFile> gone_;
@@ -115,7 +116,7 @@ class PrefixRemoval {
 
 // The stored folder that a user may mean by `name`. Empty: there is none.
 std::string folder_meant(const StoredFiles& files, std::string_view name) {
-  const std::string given = folder_prefix(name);
+  std::string given = folder_prefix(name);
   if (given == "/") return "";
   if (files.has_any(given)) return given;
   const std::string collapsed = collapsed_prefix(name);
@@ -164,14 +165,25 @@ int remove_named(const Session& session, std::span<const ObjectName> objects,
 
 // A name with a slash at its end means a folder. Any other may also be an object that has gone, so
 // it gets only a warning, and only among the few names that a person would type.
-int check_folders(const StoredFiles& files, std::span<const ObjectName> objects,
-                  const GlobalOptions& global) {
+std::vector<ObjectName> may_be_folders(const StoredFiles& files,
+                                       std::span<const ObjectName> objects) {
   constexpr size_t kTypedNamesMax = 8;
-  int worst = kExitOk;
+  std::vector<ObjectName> chosen;
   for (const ObjectName& object : objects) {
     const std::string_view name = name_in(object);
     if (name.empty() || (!name.ends_with('/') && objects.size() > kTypedNamesMax)) continue;
-    if (files.probe(object).status != OBJ_ENOTFOUND) continue;
+    const obj_presence found = files.probe(object);
+    const bool is_marker = name.ends_with('/') && found.status == OBJ_OK && found.data_bytes == 0;
+    if (is_marker || found.status == OBJ_ENOTFOUND) chosen.push_back(object);
+  }
+  return chosen;
+}
+
+int check_folders(const StoredFiles& files, std::span<const ObjectName> objects,
+                  const GlobalOptions& global) {
+  int worst = kExitOk;
+  for (const ObjectName& object : objects) {
+    const std::string_view name = name_in(object);
     const std::string folder = folder_meant(files, name);
     if (folder.empty()) continue;
     const Failure stays = folder_stays("rm " + object.spelling, folder);
@@ -187,8 +199,10 @@ int check_folders(const StoredFiles& files, std::span<const ObjectName> objects,
 Outcome<int> run_rm(const RmOptions& options, const GlobalOptions& global) {
   if (options.name_prefix) return remove_by_prefix(*options.name_prefix, global);
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
-  const int of_folders = check_folders({session, global}, options.objects, global);
-  return std::max(of_folders, remove_named(session, options.objects, global));
+  const StoredFiles files(session, global);
+  const std::vector<ObjectName> folders = may_be_folders(files, options.objects);
+  const int of_objects = remove_named(session, options.objects, global);
+  return std::max(of_objects, check_folders(files, folders, global));
 }
 
 Problem finish_rm(RmOptions& options) {

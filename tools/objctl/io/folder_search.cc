@@ -36,8 +36,10 @@ class Searcher {
 
   Outcome<std::optional<FoundFolder>> run() {
     if (prefix_ == "/" || prefix_.size() > OBJ_NAME_BYTES_MAX) return std::nullopt;
-    while (!may_be_object()) {
-      OBJ_TRY(const std::optional<Failure> obstacle, look());
+    for (;;) {
+      const obj_presence found = files_.probe(search_.object);
+      if (is_object(found)) break;
+      OBJ_TRY(const std::optional<Failure> obstacle, look_if_possible(found));
       if (obstacle && search_.takes_part && !listing_.files.empty()) {
         warn(obstacle->what, "the folder may be incomplete: " + obstacle->cause, global_);
         std::erase_if(listing_.files, [](const auto& each) { return each.second.is_gone(); });
@@ -55,8 +57,7 @@ class Searcher {
       if (!listing_.files.empty()) return FoundFolder{prefix_, std::move(listing_.files)};
       // The get of an object needs the last second to tell that there is none.
       const int64_t left_ms = search_.awaits_absent ? ms_left(0) - 1000 : 0;
-      if (left_ms <= 0) break;
-      pause(left_ms);
+      if (left_ms <= 0 || pause(left_ms)) break;
     }
     return std::nullopt;
   }
@@ -67,9 +68,8 @@ class Searcher {
     return !listing_.files.empty() || !listing_.marks.empty() || is_spelled_as_folder();
   }
 
-  [[nodiscard]] bool may_be_object() const {
-    const obj_presence found = files_.probe(search_.object);
-    if (found.place == OBJ_PLACE_UNKNOWN) return !looks_like_folder();
+  [[nodiscard]] bool is_object(const obj_presence& found) const {
+    if (found.place == OBJ_PLACE_UNKNOWN) return false;
     const bool is_marker =
         is_spelled_as_folder() && found.status == OBJ_OK && found.data_bytes == 0;
     return found.place != OBJ_PLACE_NOWHERE && !is_marker;
@@ -84,8 +84,9 @@ class Searcher {
     return limit_ms < 0 ? INT32_MAX : limit_ms - waited_ms();
   }
 
-  // Many ranks may wait, so the pauses grow. The put of an object of that name ends one.
-  void pause(int64_t left_ms) const {
+  // Many ranks may wait, so the pauses grow. The put of an object of that name ends one, and
+  // makes it return true.
+  bool pause(int64_t left_ms) {
     const int64_t pause_ms = std::min(left_ms, std::clamp<int64_t>(waited_ms() / 8, 100, 2000));
     const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(pause_ms);
     uint64_t version = 0;
@@ -93,7 +94,18 @@ class Searcher {
         obj_get_newer(session_.get(), &search_.object.id, 0, static_cast<int32_t>(pause_ms),
                       nullptr, &version) != OBJ_OK) {
       std::this_thread::sleep_until(end);
+      return false;
     }
+    return true;
+  }
+
+  // While the directory is away, a name that may be an object's counts as no folder yet.
+  Outcome<std::optional<Failure>> look_if_possible(const obj_presence& found) {
+    if (found.place == OBJ_PLACE_UNKNOWN && !looks_like_folder()) return std::nullopt;
+    Outcome<std::optional<Failure>> looked = look();
+    const bool is_cut_off = !looked && looked.error().status == OBJ_EUNAVAILABLE;
+    if (is_cut_off && search_.awaits_absent && !looks_like_folder()) return std::nullopt;
+    return looked;
   }
 
   Outcome<void> list() {
