@@ -16,8 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
-          "daemons": FIGURES, "spread": PAGE, "peers": PAGE, "streams": PAGE, "trouble": PAGE,
-          "adapters": PAGE}
+          "daemons": FIGURES, "folders": FIGURES, "spread": PAGE, "peers": PAGE, "streams": PAGE,
+          "trouble": PAGE, "adapters": PAGE}
 # The rows that the README shows: the table, the label there, and what the README adds to it.
 HEADLINES = [("peers", "local get, 1 MiB", ""),
              ("peers", "remote get, 64 MiB", ""),
@@ -159,6 +159,8 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
     env = ("env", f"PATH={path}", f"PYTHONPATH={modules}")
     if table == "daemons":
         return output(*env, arguments.hosts_python, ROOT / "bench/scale/measure.py")
+    if table == "folders":
+        return output(*env, ROOT / "bench/folders/measure.py")
     return "".join(output(*env, ROOT / script) for script in scripts)
 
 

@@ -79,7 +79,7 @@ def small_files(stores: list[objd.Store], top: pathlib.Path, count: int) -> None
     print(f"| {count:,} files of 500 bytes | the daemons' CPU, ms | time, ms |\n|---|---|---|")
     for name, title in [("folder", "`put` of the folder"), ("batch", "`put-many --exclusive`"),
                         ("visible", "`put-many --visible`")]:
-        cpu, seconds = map(statistics.median, zip(*costs[name]))
+        cpu, seconds = (statistics.median(column) for column in zip(*costs[name]))
         print(f"| {title} | {1000 * cpu:.0f} | {1000 * seconds:.0f} |")
 
 
