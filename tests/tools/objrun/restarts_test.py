@@ -21,7 +21,8 @@ SAVE = "echo saved | objctl put --no-progress --replicas 2 --name old$rank - > /
 RESUME = """get old0; get old1; name=new$rank.$MASTER_PORT
     echo new | objctl put --no-progress --exclusive --replicas $WORLD_SIZE --name $name - >/dev/null
     objctl rm name:$name > /dev/null
-    while [ $WORLD_SIZE = 2 ] && objctl ls --cluster --under-replicated | grep -q old; do
+    while [ $WORLD_SIZE = 2 ] &&
+        objctl ls --cluster --under-replicated 2>&1 | grep -q -e old -e incomplete; do
         sleep 0.2
     done"""
 RESUMED = "saved\nsaved\nstatus 0\n"

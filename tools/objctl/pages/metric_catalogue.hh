@@ -245,7 +245,7 @@ constexpr std::array<FieldMetric, 7> kHealthMetrics = {{
      "Kept objects of the whole cluster that have no copy and are not yet lost."},
     {"lost_objects", "objd_cluster_lost_objects",
      "Kept objects of the whole cluster that are lost, and were not put again or deleted."},
-    {"gap_count", "objd_cluster_gap_count",
+    {"gap_count", "objd_cluster_gaps",
      "Nodes whose folders may lack files, since no directory has watched their loss."},
     {"losses", "objd_cluster_losses_total", "Kept objects of the whole cluster declared lost."},
 }};
