@@ -199,6 +199,11 @@ class ScriptedNodes : private MessageTransport {
   void obey(NodeId node, const FreeOrder& /*order*/) {
     tell(node, Topic::kDeletes, deletes::ToLeader(deletes::Applied{1, true}));
   }
+  void obey(NodeId node, const deletes::OrderRun& orders) {
+    const deletes::Applied applied{static_cast<uint32_t>(orders.size()), true};
+    tell(node, Topic::kDeletes, deletes::ToLeader(applied));
+  }
+  void obey(NodeId /*node*/, const deletes::DoneRun& answers) { ends_ += answers.size(); }
   void obey(NodeId /*node*/, const deletes::Answer& answer) {
     OBJ_CHECK(answer.outcome == deletes::Answer::Outcome::kDone);
     ends_++;
