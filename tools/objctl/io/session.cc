@@ -106,19 +106,19 @@ Outcome<std::string> Session::test_peer(const std::string& address, const std::s
 
 Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
                             const std::function<int(obj_request**)>& begin, bool* is_unknown) {
-  using Clock = std::chrono::steady_clock;
+  using std::chrono::steady_clock;
   constexpr int32_t kTickMs = 100;  // how often signals are looked for
   constexpr auto kCancelTime = std::chrono::seconds(1);
   const auto patience = patience_for(timeout_ms);
-  auto give_up_at = patience ? Clock::now() + *patience : Clock::time_point::max();
+  auto give_up_at = patience ? steady_clock::now() + *patience : steady_clock::time_point::max();
   bool is_cancelled = false;
   obj_request* request = nullptr;
   int status = begin(&request);
-  while (request != nullptr && Clock::now() <= give_up_at) {
+  while (request != nullptr && steady_clock::now() <= give_up_at) {
     status = obj_wait_all(client, &request, 1, kTickMs, nullptr);
     if (request == nullptr || !Interruption::noted() || std::exchange(is_cancelled, true)) continue;
     obj_cancel(client, request);
-    give_up_at = Clock::now() + kCancelTime;
+    give_up_at = steady_clock::now() + kCancelTime;
   }
   if (request == nullptr && status == OBJ_OK) return {};
   if (is_unknown != nullptr && (request != nullptr || obj_outcome_unknown() != 0))
