@@ -31,6 +31,9 @@ class FolderFiles {
   // An operator accepts the losses, so only later files count.
   void forget_gaps() {
     site_.cluster.node(dice_.one_of(site_.living())).ask(op::Forget{0});
+    note_forget();
+  }
+  void note_forget() {
     for (File& file : files_) file.is_excused = true;
   }
 
@@ -81,13 +84,11 @@ class FolderFiles {
                    [this, began = site_.now()](const ListPage& page) { judge(page, began); });
   }
 
-  // A gap shows only beside a file that is older than it. It ends with the directory's disk, and
-  // with a member that is forgotten.
+  // A gap shows only beside a file that is older than it. It ends with the directory's disk.
   void judge(const ListPage& page, Time began) {
     if (!page.error.empty()) return;
     if ((page.gaps & (kGapAway | kGapCrash)) != 0) listings_with_gaps++;
-    if ((page.gaps & ~kGapUnflushed) != 0 || !site_.history.wipes.empty() || site_.gone() != 0)
-      return;
+    if ((page.gaps & ~kGapUnflushed) != 0 || !site_.history.wipes.empty()) return;
     whole_listings++;
     Time oldest_found = kNever;
     std::vector<const File*> absent;

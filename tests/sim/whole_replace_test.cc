@@ -726,6 +726,9 @@ TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bysta
     ASSERT_EQ(put(1, 1, attributes), Outcome::kOk) << why;
     SCOPED_TRACE(int{attributes.replicas});
     const uint32_t bystander = node(2).holds(whole_id(1)) ? 3 : 2;
+    // A flush asks only a node that has made a plain put.
+    ASSERT_TRUE(node(bystander).put(whole_id(10 + attributes.replicas), whole_content(1, 8), {}));
+    cluster.run_ms(100);
     node(bystander).freeze(true);
     const uint32_t step = start_put(node(1), 1, 2, replacing(), only_version(version(1)));
     cluster.run_ms(200);

@@ -686,9 +686,9 @@ TEST(WholeScopes, an_end_by_hand_waits_for_a_node_with_a_fast_clock_that_a_new_s
   world.cluster.run_ms(3'000);
   ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
   world.start(4, kHourNs);
-  world.cluster.run_ms(1'000);
+  world.cluster.run_ms(70'000);  // the leader remembers any end for a minute
   world.start(3);
-  world.cluster.run_ms(2'000);
+  world.cluster.run_ms(kGraceMs / 2);
   EXPECT_TRUE(world.is_empty(3));
 }
 

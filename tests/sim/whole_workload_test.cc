@@ -224,7 +224,10 @@ class RandomRun {
   bool bring_one_back() {
     if (site_.gone() == 0 || !site_.history.wipes.empty()) return true;
     const uint32_t node = dice_.one_of(site_.gone());
-    if (dice_.chance(50)) site_.cluster.node(clients_.any_node()).ask(op::Forget{node});
+    if (dice_.chance(50)) {
+      site_.cluster.node(clients_.any_node()).ask(op::Forget{node});
+      folder_.note_forget();
+    }
     const auto is_out = [&] { return !site_.leader_state().members().is_member(node); };
     if (!expect(run_until(is_out, 2 * kPatience), "a member is never written off")) return false;
     events_["returns of former members"]++;
