@@ -24,7 +24,8 @@ SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
              "get_latency", "cluster.traffic", "cluster.absent_nodes",
              "cluster.leader_figures.nodes_alive", "cluster.leader_figures.nodes_dead"}
-OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades", "buffers.count": "buffers"}
+OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades", "buffers.count": "buffers",
+               "cluster.gap_count": "cluster_gaps"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "withheld", "reserve", "fallback"}
 
 
