@@ -65,9 +65,10 @@ def gtest_cases(output):
 
 def complaint(record):
     """Why a test failed: the line in which a script, pytest or unittest says so, or else the end of
-    its standard error."""
-    said = re.findall(r"^(?:FAILED:?|FAIL:|ERROR:?) (.*)", record.get("stdout", ""), re.MULTILINE)
-    return " ".join((said[0] if said else record.get("stderr", "")).split())[-REASON_MAX:]
+    its standard error. A run on cards has that within its standard output."""
+    output = record.get("stdout", "")
+    said = re.findall(r"^(?:FAILED:?|FAIL:|ERROR:?) (.*)", output, re.MULTILINE)
+    return " ".join((said[0] if said else record.get("stderr", output)).split())[-REASON_MAX:]
 
 
 def of_meson_test(record):

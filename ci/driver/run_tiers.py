@@ -159,10 +159,12 @@ def main():
         found_by_tier[tier.name] = found
     everything = [outcome for found in found_by_tier.values() for outcome in found]
     if is_strict and not arguments.tier:
-        stale = expected_skips.unused(rules, found_by_tier, [tier.name for tier in all_tiers()])
-        for outcome in stale:
+        names = [tier.name for tier in all_tiers()]
+        everything += expected_skips.unused(rules, found_by_tier, names)
+    # Once more, for those who see only the end of the output.
+    for outcome in everything:
+        if outcome.kind == "fail":
             print(f"FAILED {outcome.test}  {outcome.reason}")
-        everything += stale
     print(f"{len(tiers)} tiers in {time.monotonic() - started:.0f} s; logs in "
           f"{LOGS.relative_to(ROOT)}/")
     print(outcomes.summary(everything))

@@ -562,7 +562,8 @@ def judge(run):
         print(f"The history of the first:\n{run.history.text(violations[0].name)}")
         for host in run.site.hosts:
             print(f"The end of host {host}'s log:\n{run.site.log(host)[-3000:]}")
-        sys.exit(f"{len(violations)} violations with OBJ_SEED={run.seed}")
+        sys.exit(f"{len(violations)} violations with OBJ_SEED={run.seed}, the first: "
+                 f"{violations[0].promise}: {violations[0].what[:160]}")
     return calls
 
 

@@ -59,6 +59,10 @@ class MesonLog(unittest.TestCase):
         self.assertEqual(meson("FAIL", "a log\n", "objctl: put:\n  no room\n")[0].reason,
                          "fail: objctl: put: no room")
 
+    def test_takes_the_reason_from_the_only_output_of_a_run_on_cards(self):
+        record = {"name": "cluster/chaos", "result": "FAIL", "stdout": "a log\n" * 99 + "no room\n"}
+        self.assertRegex(outcomes.of_meson_test(record)[0].reason, "^fail: .* a log no room$")
+
     def test_program_that_ran_no_case_has_not_passed(self):
         found = meson("OK", "[==========] Running 0 tests from 0 test suites.\n")
         self.assertEqual([case.kind for case in found], ["skip"])
