@@ -67,6 +67,8 @@ left_out='not a_missing_program'
 left_out+=' and not stops_with_objects_in_memory_leaves_and_they_are_lost'
 # In 0.4, this one also counts the first messages of a new node, and so fails with its own daemon too.
 left_out+=' and not reads_that_wait_do_not_poll_the_directory'
+# Before 0.5, this one adds up the sizes of the spill files, not the blocks that they take on the disk.
+left_out+=' and not spill_capacity_evicts_cache_records_and_then_refuses_puts'
 if [ "$release" = 0.1 ]; then
   OBJ_TODAYS_BUILD=$build PYTHONPATH=$PYTHONPATH:$source/tests/python \
     check_python restart python/restart "$tests/first_clients_test.py"
