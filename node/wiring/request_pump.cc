@@ -20,12 +20,12 @@ uint32_t RequestPump::progress(uint32_t events_max) {
 [[gnu::noinline]] uint32_t RequestPump::serve_all(uint32_t events_max) {
   // What the dead held is not in the way of those who knew of their death.
   uint32_t handled = bury_ended();
-  const uint64_t now_ns = monotonic_ns();
+  uint64_t now_ns = 0;
   turn_ = sessions_.all();
   if (is_paused_) turn_.clear();
   for (Session* session : turn_) handled += serve(*session, events_max, now_ns);
   bury_ended();
-  service_.advance(now_ns);
+  service_.advance(now_ns != 0 ? now_ns : monotonic_ns());
   sessions_.flush();
   return handled;
 }
@@ -37,7 +37,7 @@ inline bool RequestPump::has_requests() const {
   });
 }
 
-uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_ns) {
+uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t& now_ns) {
   const SessionId id = session.id();
   const auto available = session.requests_available();
   if (!available) {
@@ -45,6 +45,9 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
     return 1;
   }
   if (*available == 0 || sessions_.find(id) == nullptr) return 0;  // ended by another's request
+  // The clock is read after the ring. Otherwise a stall would date a put before its call, and the
+  // put could displace one that another node has made meanwhile.
+  now_ns = monotonic_ns();
   const Caller caller{id,
                       session.peer().read_only,
                       session.staging(),

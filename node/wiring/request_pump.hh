@@ -39,7 +39,8 @@ class RequestPump : public EventSource {
  private:
   // Takes up to `events_max` requests of one session, and then those of a call that it is amid, or
   // two such calls could each hold what the other needs. A breach ends the session.
-  uint32_t serve(Session& session, uint32_t events_max, uint64_t now_ns);
+  // If there are requests, it sets `now_ns` to their time.
+  uint32_t serve(Session& session, uint32_t events_max, uint64_t& now_ns);
   uint32_t serve_all(uint32_t events_max);
   bool has_requests() const;
   uint32_t bury_ended();  // how many

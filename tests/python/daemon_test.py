@@ -3,6 +3,8 @@
 import os
 import signal
 import tempfile
+import threading
+import time
 
 import pytest
 
@@ -87,3 +89,29 @@ def test_connect_follows_the_environment(store, monkeypatch, tmp_path):
     assert store.get("a") == 1
     with pytest.raises(ConnectionError, match="nothing.sock"):
         objd.connect(tmp_path / "nothing.sock")
+
+
+def test_a_put_is_no_older_than_its_call_though_the_daemon_stalls_amid_other_requests():
+    """Or it would displace a put that another node has made during the stall."""
+    done = threading.Event()
+
+    def keep_busy():
+        while not done.is_set():
+            busy.put_many({str(number): b"" for number in range(1000)})
+            busy.delete_many([str(number) for number in range(1000)])
+
+    with support.start() as busy, objd.connect(busy.socket) as store:
+        store.put("first", b"")
+        worker = Background(keep_busy)
+        for number in range(40):
+            time.sleep(0.003)
+            with support.stopped(store):
+                time.sleep(0.01)
+                began = time.time_ns()
+                time.sleep(0.01)
+                put = Background(lambda: store.put(f"late{number}", b"x"))
+                put.wait_until_blocked()
+            put.result()
+            assert store.get_versioned(f"late{number}")[1] > began
+        done.set()
+        assert worker.result() is None
