@@ -67,8 +67,10 @@ def execute(tier, results_path, is_long_run):
     environment = {**os.environ, "CI_RESULTS": results_path, "CI_TIER": tier.name,
                    "CI_BUILD": "release" if is_long_run or tier.is_long else "quick"}
     with tier.log.open("wb") as log:
+        # A background job ignores SIGINT, and so would the programs that tests interrupt.
         process = subprocess.Popen([tier.path], cwd=ROOT, env=environment, stdin=subprocess.DEVNULL,
-                                   stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
+                                   stdout=log, stderr=subprocess.STDOUT, start_new_session=True,
+                                   preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
         try:
             return process.wait(tier.limit_seconds)
         except subprocess.TimeoutExpired:
