@@ -143,6 +143,23 @@ def test_a_put_fails_if_its_folder_is_replaced_meanwhile(cluster):
     assert get(large, "m/") == SMALL
 
 
+@pytest.mark.parametrize("size", [250 << 10, MIB, 9 * MIB])
+def test_a_put_adds_no_file_to_the_folder_that_has_replaced_it(cluster, size):
+    """The last file goes in a batch, alone, or in parts. A waiting get sees it however briefly."""
+    small, large = add(cluster, "16M", "64M")
+    small.store.put("filler", bytes(small.status()["arena"]["free_bytes"] - (200 << 10)), keep=True)
+    with stuck_put(small, "m", tree={"a": b"a", "b": bytes(size)}) as first:
+        wait_until(lambda: "m/a" in names(large) and small.status()["waiting"]["creates"])
+        put(large, SMALL, "m", "--delete")
+        late = support.Background(lambda: small.store.get("m/b", 3))
+        if size < MIB:  # a batch has no step between its room and its seals
+            first.wait(support.DEADLINE)
+        small.store.delete("filler")
+        assert first.wait(support.DEADLINE) == 1
+    assert isinstance(late.result(), objd.TimedOutError)
+    assert get(large, "m/") == SMALL
+
+
 def test_delete_takes_the_files_of_an_earlier_put_that_ends_before_it(cluster):
     nodes = add(cluster, "32M", "32M")
     for number, node in enumerate(nodes):

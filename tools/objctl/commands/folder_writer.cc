@@ -41,12 +41,13 @@ void free_unused_parts(const StoredFiles& files, const WrittenFiles& written) {
 }
 
 FolderWriter::FolderWriter(Session session, const PutOptions& options, const GlobalOptions& global,
-                           std::string metadata, WrittenFiles& written)
+                           std::string metadata, WrittenFiles& written, Guard guard)
     : options_(options),
       global_(global),
       metadata_(std::move(metadata)),
       executable_metadata_(metadata_.empty() ? kExecutableTag : metadata_),
       written_(written),
+      guard_(std::move(guard)),
       writer_(std::move(session), global) {}
 
 PutOptions FolderWriter::options_for(const StoredFile& old) const {
@@ -111,7 +112,9 @@ Outcome<void> FolderWriter::flush() {
     return obj_put_many_versions_async(client, entries_.data(), entries_.size(), timeout_ms,
                                        statuses_.data(), versions_.data(), request);
   };
-  Outcome<void> put = await_request(client, "", timeout_ms, begin, &written_.is_unknown);
+  const auto guard = [this] { return guard_(files()); };
+  OBJ_DO(guard());
+  Outcome<void> put = await_request(client, "", timeout_ms, begin, &written_.is_unknown, guard);
   for (size_t i = 0; i < batch_.size(); i++) {
     const StoredFile& old = batch_[i].old;
     if (statuses_[i] == OBJ_OK) {
@@ -153,8 +156,12 @@ Outcome<void> FolderWriter::put_alone(const PutOptions& options, const std::stri
                                       const StoredFile& old, StoredFile file,
                                       const ObjectWriter::Fill& fill) {
   const uint64_t size_bytes = file.has_parts() ? sizeof(FileManifest) : file.manifest.size_bytes;
+  const auto prepare = [&](std::span<std::byte> data) -> Outcome<void> {
+    OBJ_DO(fill(data));
+    return guard_(files());
+  };
   Outcome<void> put =
-      writer_.put(options, size_bytes, metadata, fill, old.is_gone() ? StoredFile{} : old);
+      writer_.put(options, size_bytes, metadata, prepare, old.is_gone() ? StoredFile{} : old);
   written_.is_unknown = written_.is_unknown || writer_.is_unknown();
   if (const auto version = writer_.version()) {
     file.version = *version;

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -33,16 +34,17 @@ void free_unused_parts(const StoredFiles& files, const WrittenFiles& written);
 // Lifetime: the arguments must outlive it.
 class FolderWriter {
  public:
+  // Runs before each seal and each batch, and while a batch waits. Its failure ends the put.
+  using Guard = std::function<Outcome<void>(const StoredFiles&)>;
+
   FolderWriter(Session session, const PutOptions& options, const GlobalOptions& global,
-               std::string metadata, WrittenFiles& written);
+               std::string metadata, WrittenFiles& written, Guard guard);
 
   [[nodiscard]] StoredFiles files() const { return writer_.files(); }
   // Stores the local file in place of `old`, now or with a later call. A path that ends in a slash
   // stands for an empty folder.
   Outcome<void> add(const std::string& path, const StoredFile& old, Progress& progress);
   Outcome<void> flush();
-  // No file waits for flush().
-  [[nodiscard]] bool is_idle() const { return batch_.empty(); }
 
  private:
   struct SmallFile {
@@ -64,6 +66,7 @@ class FolderWriter {
   const std::string metadata_;
   const std::string executable_metadata_;
   WrittenFiles& written_;
+  const Guard guard_;
   // A request that objd does not answer borrows these until the session ends.
   std::vector<SmallFile> batch_;
   uint64_t batch_bytes_ = 0;

@@ -26,7 +26,8 @@ class FolderPut {
   Outcome<void> store() {
     OBJ_TRY(Session session, Session::open(global_, Session::Access::kWrite, kFolderRequests));
     OBJ_TRY(std::string metadata, metadata_of(options_));
-    FolderWriter writer(std::move(session), options_, global_, std::move(metadata), written_);
+    FolderWriter writer(std::move(session), options_, global_, std::move(metadata), written_,
+                        [this](const StoredFiles& files) { return check_mark(files); });
     const StoredFiles files = writer.files();
     OBJ_TRY(found_, files.list(prefix_));
     OBJ_DO(check(files));
@@ -37,7 +38,6 @@ class FolderPut {
     Progress progress(options_.file, local_.size_bytes, Progress::unless(options_.no_progress));
     for (const std::string& name : local_.names) {
       if (Interruption::noted()) return interrupted("put " + options_.file);
-      if (writer.is_idle()) OBJ_DO(check_mark(files));
       const auto old = found_.files.find(name);
       OBJ_DO(writer.add(options_.file + "/" + name.substr(prefix_.size()),
                         old != found_.files.end() ? old->second : StoredFile{object_named(name)},

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <bit>
 
-#include <utility>
 
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
@@ -105,25 +104,29 @@ Outcome<std::string> Session::test_peer(const std::string& address, const std::s
 }
 
 Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
-                            const std::function<int(obj_request**)>& begin, bool* is_unknown) {
+                            const std::function<int(obj_request**)>& begin, bool* is_unknown,
+                            const std::function<Outcome<void>()>& guard) {
   using std::chrono::steady_clock;
   constexpr int32_t kTickMs = 100;  // how often signals are looked for
   constexpr auto kCancelTime = std::chrono::seconds(1);
   const auto patience = patience_for(timeout_ms);
   auto give_up_at = patience ? steady_clock::now() + *patience : steady_clock::time_point::max();
-  bool is_cancelled = false;
+  Outcome<void> goes_on;
   obj_request* request = nullptr;
   int status = begin(&request);
   while (request != nullptr && steady_clock::now() <= give_up_at) {
     status = obj_wait_all(client, &request, 1, kTickMs, nullptr);
-    if (request == nullptr || !Interruption::noted() || std::exchange(is_cancelled, true)) continue;
+    if (request == nullptr || !goes_on) continue;
+    if (guard) goes_on = guard();
+    if (Interruption::noted()) goes_on = interrupted(what);
+    if (goes_on) continue;
     obj_cancel(client, request);
     give_up_at = steady_clock::now() + kCancelTime;
   }
   if (request == nullptr && status == OBJ_OK) return {};
   if (is_unknown != nullptr && (request != nullptr || obj_outcome_unknown() != 0))
     *is_unknown = true;
-  if (is_cancelled) return interrupted(what);
+  if (!goes_on) return goes_on;
   return request != nullptr ? unanswered(what) : library_failure(status, what);
 }
 
