@@ -89,13 +89,16 @@ def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
 def test_a_get_from_a_holder_that_has_just_frozen_fails_at_the_loss(cluster):
     head, start = cluster
     with start(node_id=75, same_host="off") as victim:
-        victim.put("frozen", bytes(support.MIB), visible=True)
+        for key in "frozen", "unread":
+            victim.put(key, bytes(support.MIB), visible=True)
         support.stop(pid := support.status(victim)["pid"])
-        try:
-            with pytest.raises(objd.LostError, match="node 75"):
-                head.get("frozen", DEADLINE)
-        finally:
-            os.kill(pid, signal.SIGKILL)
+        got = support.Background(lambda: head.get("frozen", DEADLINE / 2)).result()
+        os.kill(pid, signal.SIGKILL)
+    # A card needs no CPU of the holder, if its path was up before the freeze.
+    if support.TRANSPORT != "verbs" or got != bytes(support.MIB):
+        assert isinstance(got, objd.LostError) and "node 75" in str(got)
+    with pytest.raises(objd.LostError, match="node 75"):
+        head.get("unread", DEADLINE)
 
 
 def test_a_subscription_ends_with_its_daemon():
