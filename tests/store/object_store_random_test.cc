@@ -151,7 +151,12 @@ class RandomWalk : private StoreListener {
     return known.role == CopyRole::kPrimary && !known.is_removed &&
            (known.is_kept() || !known.placement.attributes.is_cache());
   }
-  static bool is_clean(const Known& known) { return may_go(known) && !is_only_copy(known); }
+  // A copy that was pulled again soon after its eviction may outrank an only copy.
+  bool is_clean(const Known& known) {
+    const Tier tier = test_.store.inventory().entry(known.placement.ref.slot).tier();
+    const bool is_wanted = known.role == CopyRole::kSecondary && tier == Tier::kWantedCopy;
+    return may_go(known) && !is_only_copy(known) && !is_wanted;
+  }
   size_t count_only_copies() {
     return static_cast<size_t>(std::ranges::count_if(
         objects_, [this](const Known& known) { return is_only_copy(known) && is_here(known); }));
@@ -207,7 +212,9 @@ class RandomWalk : private StoreListener {
     };
     const bool is_bounded = random_() % 4 == 0;
     const auto evictions_max = is_bounded ? static_cast<uint32_t>(random_() % 4) : UINT32_MAX;
-    const bool fits_without_loss = late_pins == 0 && fits_by_sliding(wanted, is_clean);
+    const bool fits_without_loss =
+        late_pins == 0 &&
+        fits_by_sliding(wanted, [this](const Known& each) { return is_clean(each); });
     const size_t only_copies = count_only_copies();
     const auto created = test_.store.create(spec, evictions_max);
     test_.readers.on_scan = nullptr;
@@ -245,18 +252,23 @@ class RandomWalk : private StoreListener {
   }
 
   // Whether it fits once the objects that `goes` names are gone and the others have slid down.
-  // Objects under a lease may have to rest.
-  bool fits_by_sliding(uint64_t wanted, bool (*goes)(const Known&)) {
+  // Objects under a lease may have to rest or not, and one that slides can leave a page less.
+  bool fits_by_sliding(uint64_t wanted, const auto& goes) {
+    return fits_by_sliding(wanted, goes, true) && fits_by_sliding(wanted, goes, false);
+  }
+  bool fits_by_sliding(uint64_t wanted, const auto& goes, bool do_leased_rest) {
+    const auto rests = [&](const Known& known) {
+      return do_leased_rest && has_moved_under_lease(known);
+    };
     std::map<uint64_t, const Known*> staying;
     for (const Known& known : objects_) {
-      if (!goes(known) || has_moved_under_lease(known)) staying[known.placement.offset] = &known;
+      if (!goes(known) || rests(known)) staying[known.placement.offset] = &known;
     }
     if (staying.size() == kSlots) return false;
     uint64_t start = 0;
     for (const auto& [offset, known] : staying) {
       const uint64_t bytes = extent_of(*known).second;
-      const bool moves =
-          known->is_sealed && known->viewers.empty() && !has_moved_under_lease(*known);
+      const bool moves = known->is_sealed && known->viewers.empty() && !rests(*known);
       if (!moves && ExtentAllocator::fits_between(start, offset, wanted)) return true;
       start = (moves ? ExtentAllocator::aligned(start, bytes) : offset) + bytes;
     }
