@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <bit>
 
-
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
 
