@@ -61,7 +61,7 @@ class Recipe:
 class _Rebuilder:
     def __init__(self) -> None:
         self.lock = threading.RLock()
-        self.stores: "weakref.WeakSet[_Store]" = weakref.WeakSet()
+        self.stores: set[weakref.ref[_Store]] = set()  # each step on it is atomic, without the lock
         self._recipes: dict[Id, Recipe] = {}
         self._thread: threading.Thread | None = None
         self._is_paused = False
@@ -108,7 +108,7 @@ class _Rebuilder:
         """Closes a forked child's copies of the subscriptions."""
         for subscription in self._subscriptions.values():
             subscription.close()
-        self.stores.difference_update(self._connections.values())
+        self.stores.difference_update(map(weakref.ref, self._connections.values()))
 
     def _start(self) -> None:
         if self._thread is None:
@@ -141,8 +141,9 @@ class _Rebuilder:
     def _update_subscriptions(self) -> bool:
         """Returns False when the thread has nothing left to do."""
         with self.lock:
-            stores = {store.socket: type(store) for store in self.stores
-                      if not store.closed and store not in self._connections.values()}
+            stores = {store.socket: type(store) for each in self.stores.copy()
+                      if (store := each()) is not None and not store.closed
+                      and store not in self._connections.values()}
             if not stores or not self._recipes:
                 self._recipes.clear()
                 self._scopes.clear()
@@ -231,8 +232,8 @@ os.register_at_fork(before=lambda: _rebuilder.pause(), after_in_parent=lambda: _
 
 
 def register(store: _Store) -> None:
-    with _rebuilder.lock:
-        _rebuilder.stores.add(store)
+    """Takes no lock, which Ctrl-C could leave held in Python 3.14: checkpoints open many stores."""
+    _rebuilder.stores.add(weakref.ref(store, _rebuilder.stores.discard))
 
 
 def remember(recipe: Recipe) -> None:

@@ -118,6 +118,12 @@ def test_rebuild_needs_a_kept_object_and_a_function(store):
     assert "a" not in store
 
 
+def test_a_store_opens_without_the_lock_of_the_rebuilds(store):
+    """In Python 3.14, Ctrl-C at the start of a `with` block can leave its lock held."""
+    with objd._rebuild._rebuilder.lock:
+        support.Background(lambda: objd.connect(store.socket)).result().close()
+
+
 def test_a_fork_finds_no_thread_of_the_rebuilds_and_they_go_on(cluster):
     """It counts as Python 3.12 does for its warning. The hook runs after those of objd."""
     source = """
