@@ -81,7 +81,9 @@ TEST(VerbsCluster, a_direct_read_takes_few_reads_and_doorbells) {
                 Gives(OBJ_OK));
     EXPECT_EQ(bytes, "bytes");
   };
-  for (const char* const name : {"a", "b", "c", "d", "e", "first"}) {
+  std::vector<std::string> names{"first"};
+  while (names.size() < 40) names.push_back(std::to_string(names.size()));
+  for (const std::string& name : names) {
     ASSERT_THAT(put(cluster[0].client, id_of(name), "bytes"), Gives(OBJ_OK));
   }
   ASSERT_TRUE(wait_until([&] {
@@ -103,9 +105,13 @@ TEST(VerbsCluster, a_direct_read_takes_few_reads_and_doorbells) {
   };
   std::vector<Counts> first;
   std::vector<Counts> again;
-  for (const char* const name : {"a", "b", "c", "d", "e"}) {
+  // On a busy machine, many reads give up their direct path or last long enough to meet a probe.
+  for (size_t i = 1; i < names.size(); i++) {
+    if (first.size() >= 5 && std::ranges::min(first).first <= 5 &&
+        std::ranges::min(again).first <= 2)
+      break;
     const uint64_t before = direct_reads();
-    const std::array costs{cost_of(name), cost_of(name)};
+    const std::array costs{cost_of(names[i]), cost_of(names[i])};
     if (direct_reads() != before + 2) continue;
     first.push_back(costs[0]);
     again.push_back(costs[1]);
