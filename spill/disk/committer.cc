@@ -96,6 +96,13 @@ bool Committer::flush_removals() {
   return is_flush_wanted_;
 }
 
+uint64_t Committer::removing_bytes() const {
+  uint64_t sum = 0;
+  for (const PendingRemoval& each : removals_) sum += each.size_bytes;
+  for (const PendingRemoval& each : commit_.removals) sum += each.size_bytes;
+  return sum;
+}
+
 // ---- when to commit
 
 void Committer::step(uint64_t now_ns) {

@@ -94,6 +94,8 @@ class Committer : public DiskTask {
   // Makes the next commit due, to free the blocks of removed records. Returns false if there are
   // none.
   bool flush_removals();
+  // Of the records whose removal is not durable yet.
+  uint64_t removing_bytes() const;
   // Commits are due at once until all removals so far are durable.
   void sync_removals() { awaited_removal_ = last_removal_; }
   bool are_removals_synced() const { return durable_removal_ >= awaited_removal_; }

@@ -80,6 +80,11 @@ SpillDirectory::Hope SpillDirectory::want_room(RecordLayout layout, uint64_t byt
     const SegmentAllocator::Plan plan = allocator_.plan(layout, bytes, record_bytes);
     if (!plan.shape.is_sound()) return Hope::kNever;
     if (pay_for(plan.allocated_bytes, plan.allocated_bytes)) allocator_.grow(plan);
+    // The write does wait for removals that will pay for the segment.
+    const uint64_t shortfall = shortfall_bytes(plan.allocated_bytes);
+    if (!is_making_room() && shortfall > 0 && shortfall <= committer_.removing_bytes()) {
+      return Hope::kSoon;
+    }
   }
   is_writer_waiting_ = is_making_room();
   if (is_writer_waiting_ || is_being_cleaned_) return Hope::kSoon;
@@ -107,7 +112,11 @@ uint64_t SpillDirectory::shortfall_bytes(const RecordShape& record) const {
   const uint64_t needed = record.layout == RecordLayout::kPacked
                               ? bytes
                               : allocator_.plan(record.layout, bytes, bytes).allocated_bytes;
-  return bytes_above(allocator_.lacking_bytes(needed), reclaimer_.returnable_bytes());
+  return shortfall_bytes(needed);
+}
+
+uint64_t SpillDirectory::shortfall_bytes(uint64_t allocated_bytes) const {
+  return bytes_above(allocator_.lacking_bytes(allocated_bytes), reclaimer_.returnable_bytes());
 }
 
 void SpillDirectory::abandon(const CommitGroup& group, const Error& error) {

@@ -129,6 +129,7 @@ class SpillDirectory {
  private:
   bool is_making_room() const { return allocator_.has_io_in_flight() || reclaimer_.is_busy(); }
   bool find_holes(uint64_t more_bytes);
+  uint64_t shortfall_bytes(uint64_t allocated_bytes) const;
   bool pay_for(uint64_t bytes, uint64_t most_bytes);
   void on_commit(bool has_records, bool has_removals);
 

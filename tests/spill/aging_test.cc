@@ -281,6 +281,21 @@ TEST(SpillAging, without_holes_evicts_one_run_or_nothing) {
   storage.expect_intact();
 }
 
+TEST(SpillAging, waits_for_removals_that_are_enough_after_some_that_were_not) {
+  OldStorage storage;
+  while (storage.put(Kind::kKept, 64 * kKiB)) continue;
+  const auto remove = [&](int count) {
+    storage.remove_if([&](const OldStorage::Held&) { return count-- > 0; });
+  };
+  for (int vain = 0; vain < 3; vain++) {
+    remove(1);
+    ASSERT_FALSE(storage.put(Kind::kKept, 2 * kMiB));
+  }
+  remove(40);
+  EXPECT_TRUE(storage.put(Kind::kKept, 2 * kMiB));
+  storage.expect_intact();
+}
+
 TEST(SpillAging, without_holes_empties_whole_segments_for_a_large_record) {
   OldStorage storage({.has_holes = false});
   storage.fill(64 * kKiB, 60);
