@@ -31,6 +31,8 @@ RANKS, READERS = [0, 1], [2, 3]  # the node of each process
 HARMLESS = ["restart node", "pause node", "kill leader"]
 RESTART = "restart reader"
 FAULTS = [*HARMLESS, "kill", "stop node", "kill node"]
+# The small node makes room by moves, which need the directory and the other nodes.
+MOVES_WAIT = ["no object can move to another node: ", "objects are still moving"]
 
 
 @dataclasses.dataclass
@@ -62,8 +64,10 @@ class Process(multiprocessing.Process):
             began = time.monotonic()
             try:
                 return call(*arguments, TIMEOUT_S)
-            except (TimeoutError, ConnectionError, objd.UnavailableError):
-                if began > end:
+            except (TimeoutError, ConnectionError, objd.UnavailableError,
+                    objd.StoreFullError) as error:
+                is_full = isinstance(error, objd.StoreFullError)
+                if began > end or is_full and not any(each in str(error) for each in MOVES_WAIT):
                     raise
                 time.sleep(0.02)
             finally:
