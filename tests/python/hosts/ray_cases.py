@@ -79,9 +79,16 @@ def get(reference):
     return ray.get(reference, timeout=SECONDS)
 
 
+def make(source, function=weights):
+    """Holds the actor up, as Ray 2.54 loses a result that is ready before remote() returns."""
+    with tempfile.NamedTemporaryFile() as gate:
+        source.call.remote(lambda path: wait_until(lambda: not os.path.exists(path)), gate.name)
+        return source.make.remote(function)
+
+
 def test_tensors_reach_an_actor_and_the_driver_and_go_with_the_reference(actors, results):
     source, user = actors
-    reference = source.make.remote()
+    reference = make(source)
     assert get(user.call.remote(is_right, reference))
     assert get(user.call.remote(lambda got: float(got["in"].zero_().sum()), reference)) == 0
     kept = get(reference)
@@ -95,7 +102,7 @@ def test_tensors_reach_an_actor_and_the_driver_and_go_with_the_reference(actors,
 
 def test_a_result_without_tensors_and_a_put(actors, results):
     source, user = actors
-    assert get(user.call.remote(str, source.make.remote(lambda: 7))) == "7"
+    assert get(user.call.remote(str, make(source, lambda: 7))) == "7"
     inner = source.call.remote(lambda: [ray.put(weights(), _tensor_transport="objd")])
     assert get(user.call.remote(lambda held: is_right(ray.get(held[0])), inner))
     assert len(results()) == 1
@@ -103,16 +110,16 @@ def test_a_result_without_tensors_and_a_put(actors, results):
 
 def test_a_failed_put_reaches_the_receivers_and_the_actors_go_on(actors, results):
     source, user = actors
-    reference = source.make.remote(lambda: torch.zeros(10 * MIB))
+    reference = make(source, lambda: torch.zeros(10 * MIB))
     with pytest.raises(Exception, match="TooLargeError"):
         get(user.call.remote(len, reference))
-    assert get(user.call.remote(is_right, source.make.remote()))
+    assert get(user.call.remote(is_right, make(source)))
 
 
 def test_the_results_of_a_killed_actor_are_freed(actors, results):
     source = actor_on(0)
     pid = get(source.call.remote(os.getpid))
-    reference = source.make.remote()
+    reference = make(source)
     assert is_right(get(reference)) and results()
     os.kill(pid, signal.SIGKILL)
     wait_until(lambda: not results())
