@@ -31,8 +31,9 @@ RANKS, READERS = [0, 1], [2, 3]  # the node of each process
 HARMLESS = ["restart node", "pause node", "kill leader"]
 RESTART = "restart reader"
 FAULTS = [*HARMLESS, "kill", "stop node", "kill node"]
-# The small node makes room by moves, which need the directory and the other nodes.
-MOVES_WAIT = ["no object can move to another node: ", "objects are still moving"]
+# The small node makes room by moves, which need the directory and the other nodes. A put that
+# began before this time has met a fault, and may find no room.
+may_be_full_until = multiprocessing.RawValue("d", 0)
 
 
 @dataclasses.dataclass
@@ -64,12 +65,13 @@ class Process(multiprocessing.Process):
             began = time.monotonic()
             try:
                 return call(*arguments, TIMEOUT_S)
-            except (TimeoutError, ConnectionError, objd.UnavailableError,
-                    objd.StoreFullError) as error:
-                is_full = isinstance(error, objd.StoreFullError)
-                if began > end or is_full and not any(each in str(error) for each in MOVES_WAIT):
+            except (TimeoutError, ConnectionError, objd.UnavailableError):
+                if began > end:
                     raise
                 time.sleep(0.02)
+            except objd.StoreFullError:
+                if began > may_be_full_until.value:
+                    raise
             finally:
                 assert time.monotonic() - began < TIMEOUT_S + SLACK_S, call
 
@@ -108,6 +110,8 @@ class Process(multiprocessing.Process):
 
 
 def strike(site, fault, process):
+    if site.is_pooled:
+        may_be_full_until.value = time.monotonic() + PATIENCE_S
     if fault == "kill":
         process.kill()
     elif fault == "restart node":
@@ -122,6 +126,8 @@ def strike(site, fault, process):
     if fault not in ("kill", "restart node"):
         time.sleep(PAUSE_S)
     site.heal()
+    if site.is_pooled:
+        may_be_full_until.value = time.monotonic() + SLACK_S
 
 
 def is_empty(site):
