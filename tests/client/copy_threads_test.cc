@@ -98,7 +98,7 @@ std::vector<int> blocked_signals() {
   sigset_t mask;
   ::pthread_sigmask(SIG_BLOCK, nullptr, &mask);
   std::vector<int> blocked;
-  for (const int signal : {SIGINT, SIGTERM, SIGALRM, SIGCHLD, SIGRTMIN, SIGSEGV, SIGBUS}) {
+  for (const int signal : {SIGINT, SIGTERM, SIGALRM, SIGCHLD, SIGRTMAX, SIGSEGV, SIGBUS}) {
     if (::sigismember(&mask, signal) == 1) blocked.push_back(signal);
   }
   return blocked;
@@ -112,7 +112,7 @@ TEST(CopyThreads, block_all_signals_but_faults_and_leave_the_callers_mask) {
     (::gettid() == ::getpid() ? of_caller : of_helper) = blocked_signals();
   };
   run_on_copy_threads(8 * kMiB, job, kManyCpus);
-  EXPECT_EQ(of_helper, (std::vector{SIGINT, SIGTERM, SIGALRM, SIGCHLD, SIGRTMIN}));
+  EXPECT_EQ(of_helper, (std::vector{SIGINT, SIGTERM, SIGALRM, SIGCHLD, SIGRTMAX}));
   EXPECT_EQ(of_caller, before);
   EXPECT_EQ(blocked_signals(), before);
 }
