@@ -2,7 +2,7 @@
 # ci/conda/recipe.yaml -- the conda package, for rattler-build. ci/conda/build also makes a wheel of it.
 package:
   name: objd
-  version: "0.5.0"
+  version: "0.6.0"
 
 source:
   path: ../..
