@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """put_many(), put_buffers() and delete_many() against a real daemon."""
 import sys
+import tracemalloc
 
 import numpy as np
 import pytest
@@ -45,6 +46,33 @@ def test_lookups_and_deletes_call_no_python_function_for_each_key(store):
         assert events.count("call") < calls_max
 
 
+@pytest.mark.parametrize("name", ["put_many", "put_buffers"])
+def test_an_iterator_may_refill_and_resize_its_buffer(store, name):
+    def lines():
+        line = bytearray()
+        for number in range(1, 20):
+            line[:] = bytes([number]) * number
+            view = memoryview(line).toreadonly()
+            yield str(number), view if name == "put_many" else [view]
+            del view
+        line.clear()
+
+    getattr(store, name)(lines())
+    assert [store.read(str(n)) for n in range(1, 20)] == [bytes([n]) * n for n in range(1, 20)]
+
+
+@pytest.mark.parametrize("form", [
+    dict, list, tuple, iter, lambda pairs: dict(pairs).items(), lambda pairs: zip(*zip(*pairs))])
+def test_the_values_of_containers_are_not_copied_first(store, form):
+    items = form([(key, np.ones(MIB)) for key in "ab"])
+    tracemalloc.start()
+    try:
+        store.put_many(items)
+        assert tracemalloc.get_traced_memory()[1] < MIB
+    finally:
+        tracemalloc.stop()
+
+
 def test_buffers_are_concatenated(store):
     pages = [np.full(3000, number % 256, "u1") for number in range(2000)]
     store.put_buffers([("pages", pages), ("few", [b"ab", b"", bytearray(b"c")]), ("none", [])])
@@ -81,6 +109,7 @@ def test_each_item_has_its_outcome(store):
     ("store.put_buffers({'a': b'not a list'})", TypeError),
     ("store.put_buffers({'a': np.zeros((2, 2))})", TypeError),
     ("store.put_buffers({'a': [memoryview(b'abcd')[::2]]})", BufferError),
+    ("store.put_buffers((key, [np.ones((2, 3)).T]) for key in 'a')", BufferError),
     ("store.delete_many('a')", TypeError),
     ("objd.connect(store.socket, read_only=True).put_many({'a': 1})", objd.ReadOnlyError),
     ("objd.connect(store.socket, read_only=True).delete_many(['a'])", objd.ReadOnlyError)])

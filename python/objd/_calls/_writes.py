@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prepares batches of puts and deletes, and turns their statuses into exceptions."""
+import collections
 import dataclasses
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from objd import _core, _errors, _rebuild
@@ -14,6 +15,10 @@ from objd._values import _buffers, _encoding
 Items = Mapping[Any, Any] | Iterable[tuple[Any, Any]]
 Outcomes = list[Exception | None]
 Encoder = Callable[[Id, Any], tuple[list[_encoding.Part], bytes]]
+
+# The iterators of the built-in containers, which run no code of the caller.
+_CONTAINERS: list[Iterable[Any]] = [[], (), {}, {}.values(), {}.items(), collections.OrderedDict()]
+_PASSIVE_ITERATORS = {type(iter(each)) for each in _CONTAINERS}
 
 
 @dataclasses.dataclass
@@ -87,12 +92,35 @@ def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None
     keys = []
     objects: list[Any] = []
     id_of = Id.from_name
-    for key, value in items.items() if isinstance(items, Mapping) else items:
+    pairs = iter(items.items() if isinstance(items, Mapping) else items)
+    must_copy = not _is_passive(pairs)
+    for key, value in pairs:
         keys.append(key)
-        objects.append(encode(id_of(key), value))
+        encoded = encode(id_of(key), value)
+        objects.append(([*map(_lasting, encoded[0])], encoded[1]) if must_copy else encoded)
+        del value, encoded  # a view would keep the iterator from resizing its buffer
     if DeviceBytes.in_use and any(DeviceBytes in map(type, parts) for parts, _ in objects):
         return DeviceBatch(tuple(keys), objects, timeout, given)
     return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout, options), True)
+
+
+def _is_passive(iterator: Iterator[Any]) -> bool:
+    """Returns False if asking for the next item may change the memory of an earlier one."""
+    if type(iterator) is zip:
+        return all(map(_is_passive, iterator.__reduce__()[1]))
+    return type(iterator) in _PASSIVE_ITERATORS
+
+
+def _lasting(part: _encoding.Part) -> _encoding.Part:
+    """Returns the bytes that the part has now. A read-only view may show memory that changes."""
+    if type(part) is bytes:
+        return part
+    if isinstance(part, DeviceBytes):
+        return _device_puts.download(part)
+    view = memoryview(part)
+    if not view.c_contiguous:
+        raise BufferError("the buffer is not contiguous")
+    return view if type(view.obj) is bytes else _core.bytes_of(view)
 
 
 def deletes(keys: tuple[str | Id, ...]) -> Batch:

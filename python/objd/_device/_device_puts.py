@@ -50,6 +50,16 @@ def put(client: Client, keys: _Keys, objects: list[tuple[list[Any], bytes]], tim
     return outcomes
 
 
+def download(part: DeviceBytes) -> bytearray:
+    """Returns the bytes that a tensor has after the work on the current stream."""
+    data, rounds = bytearray(part.nbytes), _device_bytes.rounds([part.nbytes])
+    with Staging() as staging:
+        downloads = _downloads(staging, (([part], cuts) for cuts in rounds))
+        for [view], [(_, start, end)] in zip(downloads, rounds):
+            _core.copy_into(memoryview(data)[start:end], view)
+    return data
+
+
 def _fill(key: str | Id, create: Call, downloads: Iterator[list[Any]]) -> Steps:
     if create.status != _errors.OK:
         return [_errors.from_status(create.status, create.message, key)]
