@@ -9,6 +9,7 @@ import dataclasses
 import functools
 import math
 import pickle
+import sys
 from typing import Any
 
 from objd._core import Borrowed, view_of
@@ -53,6 +54,16 @@ def is_ordinary(values: Any) -> bool:
             and not (values.is_quantized or values.is_nested or values.is_meta))
 
 
+def is_distributed(value: object) -> bool:
+    return isinstance(value, getattr(sys.modules.get("torch.distributed.tensor"), "DTensor", ()))
+
+
+def is_shard(value: Any) -> bool:
+    """Returns whether `value` is a DTensor of which its rank does not have all the values."""
+    return is_distributed(value) and (value.device_mesh.get_coordinate() is None
+                                      or not all(each.is_replicate() for each in value.placements))
+
+
 def is_on_device(values: Any) -> bool:
     return not values.is_cpu and is_ordinary(values)
 
@@ -91,6 +102,10 @@ class Collector:
         import torch
 
         kind = type(value)
+        if kind is not torch.Tensor and is_shard(value):
+            raise TypeError("this rank has only a part of a sharded or partial DTensor: put its "
+                            "full_tensor(), put its to_local() under a key of this rank, or save "
+                            "a checkpoint with objd.torch.CheckpointWriter")
         if kind is torch.Tensor and value.is_quantized \
                 and value.untyped_storage().nbytes() > value.nbytes:
             return value.clone().__reduce_ex__(5)  # a view's pickle would have its whole base
@@ -104,17 +119,24 @@ class Collector:
             return tensor, arguments
         return torch._tensor._rebuild_from_type_v2, (tensor, kind, arguments, state)
 
-    def lay_out(self) -> tuple[list[Row], list[memoryview | DeviceBytes]]:
-        """Returns the table and the segments."""
+    def lay_out(self, is_one_tensor: bool) -> tuple[list[Row], list[memoryview | DeviceBytes]]:
+        """Returns the table and the segments.
+
+        If the value is one tensor, the data begins with its elements in row-major order, because
+        range reads and C programs see only those bytes. The other tensors are its attributes.
+        """
         stored = list(self.tensors)
+        segments = []
+        if is_one_tensor and not _begins_with_first(stored):
+            segments.append(_row_major(stored, 0, stored[0].shape))
         by_storage: dict[tuple[Any, int, int], list[int]] = {}
         for number, each in enumerate(stored):
-            if each.numel() > 0:
+            if each.numel() > 0 and number >= len(segments):
                 storage = each.untyped_storage()
                 place = each.device, storage.data_ptr(), storage.nbytes()
                 by_storage.setdefault(place, []).append(number)
-        segments = [segment for numbers in by_storage.values()
-                    for segment in _segments(stored, numbers)]
+        segments += [segment for numbers in by_storage.values()
+                     for segment in _segments(stored, numbers)]
         places: dict[int, tuple[int, int]] = {}
         for index, segment in enumerate(segments):
             segment.start -= segment.start % max(stored[n].element_size() for n in segment.members)
@@ -153,13 +175,30 @@ def _segments(tensors: list[Any], numbers: list[int]) -> list[_Segment]:
             tensors[number] = tensors[copies[view].members[0]]
             copies[view].members.append(number)
         else:
-            own = as_integers(each).as_strided(_own_shape(each), each.stride())
-            # A device may have no room for a copy, so the download closes the gaps.
-            copy = own.contiguous() if own.is_cpu else own.new_empty(own.shape, device="meta")
-            tensors[number] = copy.expand(each.shape)
-            copies[view] = _Segment(copy.untyped_storage(), *span(copy), [number],
-                                    None if own.is_cpu else own)
+            copies[view] = _row_major(tensors, number, _own_shape(each))
     return [*merged, *copies.values()]
+
+
+def _begins_with_first(tensors: list[Any]) -> bool:
+    """Returns whether _segments() would begin with the first tensor's elements, row-major."""
+    first, *others = tensors
+    if first.numel() == 0:
+        return True
+    return first.is_contiguous() and not any(
+        each.untyped_storage().data_ptr() == first.untyped_storage().data_ptr()
+        and (each.data_ptr() < first.data_ptr() or each.element_size() > first.element_size())
+        for each in others)
+
+
+def _row_major(tensors: list[Any], number: int, shape: list[int]) -> _Segment:
+    """Gives a tensor a segment of its own. `shape` is its shape, with or without an expand()."""
+    each = tensors[number]
+    span(each)  # raises if its storage was freed
+    own = as_integers(each).as_strided(shape, each.stride())
+    # A device may have no room for a copy, so the download closes the gaps.
+    copy = own.contiguous() if own.is_cpu else own.new_empty(own.shape, device="meta")
+    tensors[number] = copy.expand(each.shape)
+    return _Segment(copy.untyped_storage(), *span(copy), [number], None if own.is_cpu else own)
 
 
 def _own_shape(values: Any) -> list[int]:

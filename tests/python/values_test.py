@@ -56,8 +56,7 @@ def test_arrays_are_read_only_and_large_ones_in_the_arena(store, array):
     got, raw = round_trip(store, array)
     assert got.dtype == array.dtype and got.shape == array.shape and np.array_equal(got, array)
     assert type(got) is type(array)
-    assert got.flags.f_contiguous == array.flags.f_contiguous or not array.flags.forc
-    assert raw.tobytes() == got.tobytes("A")
+    assert got.flags.c_contiguous and raw.tobytes() == array.tobytes("C")
     assert support.is_in_arena(got.ctypes.data) == (got.nbytes >= 65536)
     with pytest.raises(ValueError):
         got[...] = got
@@ -70,6 +69,17 @@ def test_arrays_are_read_only_and_large_ones_in_the_arena(store, array):
 def test_other_arrays_come_back_as_copies(store, array):
     got, _ = round_trip(store, array)
     assert type(got) is type(array) and got.tolist() == array.tolist()
+
+
+def test_a_masked_array_is_stored_row_major_and_keeps_its_mask(store):
+    array = np.ma.masked_greater(GRID, 8).T
+    got, raw = round_trip(store, array)
+    assert got.tolist() == array.tolist() and raw.tobytes() == GRID.T.tobytes("C")
+
+
+def test_an_array_inside_a_value_stays_column_major(store):
+    [got], _ = round_trip(store, [GRID.T])
+    assert got.flags.f_contiguous and np.array_equal(got, GRID.T)
 
 
 @pytest.mark.parametrize("count", [3, 500])  # the pickle in the metadata, and in the data

@@ -6,6 +6,7 @@ from typing import Any
 from objd import _core, _tensors
 from objd._device._device_bytes import DeviceBytes
 from objd._device._devices import as_integers, is_flagged
+from objd._values import _pointers
 
 
 def is_tensor(value: object) -> bool:
@@ -86,11 +87,20 @@ def _of_tensor(tensor: Any) -> memoryview:
 
 def _of_other(buffer: Any) -> memoryview:
     try:
-        return memoryview(buffer)
+        view = memoryview(buffer)
+    except ValueError:  # NumPy exports no StringDType
+        _pointers.check_array(buffer)
+        raise
     except TypeError:
         if not hasattr(buffer, "__dlpack__"):
             raise TypeError("a buffer is a bytes-like object, a tensor or a DLPack object, not "
                             f"{type(buffer).__name__}") from None
+        return _of_dlpack(buffer)
+    _pointers.check(view)
+    return view
+
+
+def _of_dlpack(buffer: Any) -> memoryview:
     try:
         capsule = buffer.__dlpack__(max_version=(1, 0))
     except TypeError:  # the library is too old to know that keyword

@@ -18,7 +18,7 @@ from typing import Any
 from objd import _tensors
 from objd._core import Borrowed, Id, Pin, aligned_copy, bytes_of
 from objd._device._device_bytes import DeviceBytes
-from objd._values import _arrow
+from objd._values import _arrays, _arrow, _pointers
 
 Part = bytes | bytearray | memoryview | DeviceBytes
 
@@ -39,8 +39,6 @@ _INLINE_PICKLE_MAX = 4096
 _TINY_SHARE, _TINY_BYTES_MAX = 16, 1 << 20
 _MAPPED_BYTES_MIN = 65536  # Pin.private() copies less
 _COPIED_BYTES_MAX = 16 << 20  # of a source, by Pin.private() without copy-on-write
-# NumPy's array types whose pickles hold nothing but shape, dtype and elements.
-_ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
 
 
 class WouldWait(Exception):
@@ -58,6 +56,7 @@ def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     if type(value) is str:
         return [value.encode("utf-8", "surrogatepass")], _HEADER.pack(_MAGIC, raw_id, _STR, 0)
     if type(value) is memoryview:
+        _pointers.check(value)
         return [value if value.c_contiguous else value.tobytes()], b""
 
     kind, stream, segments = _pickle(value)
@@ -269,31 +268,19 @@ def _pickle(value: object) -> tuple[int, memoryview, list[Part]]:
     stream = io.BytesIO()
     buffers: list[pickle.PickleBuffer] = []
     # A program has only values of the libraries that it has imported.
-    numpy, torch, arrow = map(sys.modules.get, ("numpy", "torch", "pyarrow"))
+    torch, arrow = sys.modules.get("torch"), sys.modules.get("pyarrow")
     pickler = (_Pickler if torch or arrow else pickle.Pickler)(stream, protocol=5,
                                                                buffer_callback=buffers.append)
     if isinstance(pickler, _Pickler):
         pickler.tensors = _tensors.Collector()
         pickler.tensor_kinds = (torch.Tensor,) if torch and hasattr(torch, "Tensor") else ()
         pickler.trimmer = _arrow.Trimmer() if hasattr(arrow, "Array") else None
-    reducers = {getattr(numpy, name): _reduce_array for name in _ARRAYS if hasattr(numpy, name)}
-    pickler.dispatch_table = {**reducers, **copyreg.dispatch_table}
+    pickler.dispatch_table = {**_arrays.reducers(value), **copyreg.dispatch_table}
     pickler.dump(value)
     segments: list[Part] = [buffer.raw() for buffer in buffers]
     if not isinstance(pickler, _Pickler) or not pickler.tensors.tensors:
         return _PICKLE, memoryview(stream.getvalue()), segments
-    table, first = pickler.tensors.lay_out()
+    table, first = pickler.tensors.lay_out(
+        isinstance(value, pickler.tensor_kinds) and _tensors.is_ordinary(value))
     both = pickle.dumps((len(first), table), 5) + stream.getvalue()
     return _TENSORS, memoryview(both), [*first, *segments]
-
-
-def _reduce_array(array: Any) -> Any:
-    """Puts an array out of band. NumPy itself copies subclasses, strides and dates in band."""
-    ndarray = sys.modules["numpy"].ndarray
-    if type(array) is not ndarray:
-        return ndarray.view, (array.view(ndarray), type(array))
-    if array.dtype.hasobject or array.dtype.itemsize == 0:
-        return array.__reduce_ex__(5)
-    order = "F" if array.flags.f_contiguous and not array.flags.c_contiguous else "C"
-    elements = pickle.PickleBuffer(array.ravel(order).view("u1"))
-    return ndarray, (array.shape, array.dtype, elements, 0, None, order)

@@ -11,7 +11,7 @@ from objd import _errors, _tensors
 from objd._core import THREADED_COPY_BYTES, Borrowed, Id, Pin, aligned_copy, copy_into
 from objd._device import _device_bytes
 from objd._device._devices import Staging, Streams
-from objd._values import _buffers, _encoding
+from objd._values import _buffers, _encoding, _pointers
 from objd._values._segment_uses import SegmentUses
 
 
@@ -186,8 +186,21 @@ def _unmarked(array: Any) -> Any:
                                         order="C" if array.flags.c_contiguous else "F")
 
 
-def _is_distributed(value: object) -> bool:
-    return isinstance(value, getattr(sys.modules.get("torch.distributed.tensor"), "DTensor", ()))
+def _place_of(shard: Any) -> tuple[Any, ...]:
+    """Tells which part of its whole a DTensor has. An unpickled mesh has the writer's rank."""
+    mesh = shard.device_mesh
+    return shard.shape, shard.placements, mesh.shape, tuple(mesh.get_coordinate() or ())
+
+
+def _local_pair(target: Any, value: Any, path: str) -> tuple[Any, Any]:
+    """Returns the target and the values of a stored DTensor, if they belong there."""
+    if not _tensors.is_shard(value):
+        return target, value.detach().to_local()
+    if not _tensors.is_distributed(target) or _place_of(target) != _place_of(value):
+        raise ValueError(f"the stored value of {path} is one rank's shard of a DTensor, and the "
+                         "target is not that shard: put its full_tensor(), or save it with "
+                         "objd.torch.CheckpointWriter")
+    return target.detach().to_local(), value.detach().to_local()
 
 
 def _own_shard(target: Any, value: Any, path: str) -> tuple[Any, Any]:
@@ -204,11 +217,10 @@ def _own_shard(target: Any, value: Any, path: str) -> tuple[Any, Any]:
 
 def _copy(target: Any, value: Any, path: str) -> _Step:
     is_tensor = _buffers.is_tensor(target)
-    if _is_distributed(target) and not _is_distributed(value):
+    if _tensors.is_distributed(value):
+        return _copy(*_local_pair(target, value, path), path)
+    if _tensors.is_distributed(target):
         return _copy(*_own_shard(target, _in_kind_of(target, value), path), path)
-    if _is_distributed(value) and not _is_distributed(target):
-        raise ValueError(f"the stored value of {path} is one rank's shard of a DTensor: put its "
-                         "full_tensor(), or save it with objd.torch.CheckpointWriter")
     if not is_tensor and not target.flags.writeable:
         raise TypeError(f"{path} is read-only")
     if is_tensor and target.is_meta:
@@ -221,6 +233,7 @@ def _copy(target: Any, value: Any, path: str) -> _Step:
     if isinstance(value, (bytes, bytearray, memoryview)) and len(value) == target.nbytes:
         if on_device:
             return _Upload(target, value)
+        _pointers.check_array(target)
         return functools.partial(_copy_bytes, target, value)
     if (not (_buffers.is_tensor(value) if is_tensor else _is_array(value))
             or (value.shape, value.dtype) != (target.shape, target.dtype)):

@@ -124,6 +124,30 @@ def test_a_value_crosses_the_bus_once_and_is_stored_as_from_the_host(store, node
     assert_same(expected, target)
 
 
+@pytest.mark.parametrize("name, shape", [("put_many", (5, 7)), ("put_buffers", (0, 7)),
+                                         ("put_buffers", LARGE)])
+def test_an_iterator_may_refill_its_tensor(store, call, name, shape):
+    values, tensor = [torch.rand(shape) for _ in range(2)], zeros(*shape)
+    sources = [each.to(DEVICE) for each in values]
+
+    def items():
+        for key, source in zip("ab", sources):
+            devices.copy_late(tensor, source)
+            yield key, tensor if name == "put_many" else [tensor]
+
+    with bus(down=2 * tensor.nbytes):
+        call(store, name, items())
+    assert (store.read("a") == raw(values[0]), store.read("b") == raw(values[1])) == (True, True)
+
+
+@pytest.mark.parametrize("view", [torch.t, lambda grid: grid[:, :1].expand(5, 4)])
+def test_a_value_that_is_one_tensor_is_stored_row_major(store, view):
+    values = torch.rand(5, 7)
+    store.put("one", view(values.to(DEVICE)))
+    assert store.read("one") == raw(view(values))
+    assert torch.equal(peek(store.get("one")), view(values))
+
+
 def test_each_get_takes_a_device(store, call):
     values = torch.rand(9)
     store.put_many({"cpu": values.to(DEVICE), DEVICE.type: values})

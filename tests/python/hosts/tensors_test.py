@@ -47,8 +47,18 @@ def test_every_dtype_comes_back(shared, dtype):
     (GRID[0].unfold(0, 8, 1), 512), (GRID[:2].view(1, 4, 16, 16).permute(0, 2, 3, 1), 1024),
     (torch.view_as_complex(GRID.view(-1, 2))[:8].conj(), 16)], ids=range(10))
 def test_a_view_stores_only_its_own_elements(shared, view, elements):
-    got, size = round_trip(shared, view)
+    [got], size = round_trip(shared, [view])
     assert torch.equal(got, view) and size == 4 * elements
+
+
+@pytest.mark.parametrize("view", [
+    GRID[:6].t(), GRID[:, 3:4].expand(512, 9), GRID[0].unfold(0, 8, 1), GRID[::64, 1::64],
+    torch.nn.Parameter(GRID[:2].view(1, 4, 16, 16).permute(0, 3, 1, 2))], ids=range(5))
+def test_a_value_that_is_one_tensor_is_stored_row_major(shared, view):
+    shared.put("one", view, replace=True)
+    got = shared.get("one")
+    assert type(got) is type(view) and got.is_contiguous() and torch.equal(got, view)
+    assert shared.read("one") == view.detach().numpy().tobytes("C")
 
 
 def test_tensors_that_share_memory_still_do(shared):
