@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of a store as coroutines."""
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _core, _errors
-from objd._calls import _awaiting, _batches, _steps, _updates, _writes
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
+from objd import _core, _errors, _reports
+from objd._calls import _awaiting, _batches, _parts, _steps, _updates, _writes
+from objd._core import SEARCH_SECONDS, Client, Id, Pin, Ticket
 from objd._device import _devices
 from objd._reads import _listing, _lookup, _ranges
 from objd._reads._value_reads import ValueRead
@@ -21,7 +21,8 @@ class AsyncStore:
     """The calls of a Store for asyncio; `store.aio` is one.
 
     Arguments, results and exceptions are those of the store's calls. Cancelling a task cancels its
-    request. Any loop in any thread may use it, beside the store's blocking calls.
+    request, and the task ends when nothing can write to its buffers any more. Any loop in any
+    thread may use it, beside the store's blocking calls.
     """
 
     def __init__(self, store: Client) -> None:
@@ -94,21 +95,15 @@ class AsyncStore:
                        device: Any = None) -> list[Any]:
         """Like Store.get_many(). It unpickles."""
         kinds = _batches.tolerated(default, return_exceptions)
-        slots = await self._pin_some(_batches.several(keys), timeout, if_exists, kinds)
-        values = []
-        for slot in slots:
-            if not isinstance(slot, Pin):
-                values += _batches.values_of([slot], default, writable, copy)
-                continue
-            try:  # a coroutine for each value would slow a batch down
-                values.append(_encoding.decode(slot, writable, copy, device, False, False))
-            except _encoding.WouldWait:
-                values.append(await self._decode(slot, writable, copy, device))
-        return values
+        keys, terms = _batches.several(keys), _parts.terms_of(timeout, if_exists)
+        if copy and len(keys) > 1:
+            return await _parts.Copies(self, keys, terms, kinds, default, device).get()
+        return await self._values_of(await _parts.pins(self, keys, terms, kinds), default, writable,
+                                     copy, device)
 
     async def get_into(self, key: str | Id, target: Any, timeout: _Timeout = ..., *,
                        if_exists: bool = False) -> int:
-        """Like Store.get_into(). Do not use the target until it returns."""
+        """Like Store.get_into(). Do not use the target until it has ended."""
         if not _filling.takes_value(target):
             sizes: list[int] = await self.read_ranges_into([(key, 0, target)], timeout,
                                                            if_exists=if_exists, clip=True)
@@ -171,7 +166,7 @@ class AsyncStore:
                                if_exists: bool = False, clip: bool = False,
                                if_version: _ranges.Versions = None,
                                miss_fast: bool = False) -> list[Any]:
-        """Like Store.read_ranges_into(). Do not use the buffers until it returns."""
+        """Like Store.read_ranges_into(). Do not use the buffers until it has ended."""
         read = _ranges.Read(timeout, return_exceptions, if_exists or miss_fast, clip, if_version,
                             miss_fast)
         return await self._read(read.into(ranges, self._store))
@@ -243,6 +238,24 @@ class AsyncStore:
     def _read(self, steps: _steps.Steps) -> Awaitable[list[Any]]:
         return _steps.run_async(self._store, steps)
 
+    async def _values_of(self, slots: list[Pin | Exception], default: object, writable: bool,
+                         copy: bool, device: Any) -> list[Any]:
+        values = []
+        for slot in slots:
+            if not isinstance(slot, Pin):
+                values += _batches.values_of([slot], default, writable, copy)
+                continue
+            try:  # a coroutine for each value would slow a batch down
+                values.append(_encoding.decode(slot, writable, copy, device, False, False))
+            except _encoding.WouldWait:
+                values.append(await self._decode(slot, writable, copy, device))
+        return values
+
+    async def _room_bytes(self) -> int:
+        import asyncio  # slow to import, but the caller has already imported it
+
+        return (await asyncio.to_thread(_reports.Node, self._store)).room_for_copies()
+
     async def _decode(self, pin: Pin, writable: bool, copy: bool, device: Any) -> Any:
         try:
             return _encoding.decode(pin, writable, copy, device, may_wait=False)
@@ -270,41 +283,26 @@ class AsyncStore:
         """Returns a pin for each key, or raises for the first that fails and keeps none."""
         return cast(list[Pin], await self._pin_some(keys, timeout, if_exists, ()))
 
-    async def _pin_some(self, keys: tuple[_GetKey, ...], timeout: _Timeout, if_exists: bool,
-                        kinds: _batches.Tolerated) -> list[Pin | Exception]:
+    def _pin_some(self, keys: tuple[_GetKey, ...], timeout: _Timeout, if_exists: bool,
+                  kinds: _parts.Tolerated) -> Coroutine[Any, Any, list[Pin | Exception]]:
         """Like _pin_all(), but an exception of these kinds takes the place of its pin."""
-        self._store._check_open()
-        must_exist = isinstance(timeout, EllipsisType)
-        deadline = _batches.Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType)
-                                     else timeout)
-        pins: list[Pin | Exception] = []
-        length = _batches.GET_BATCH
-        try:
-            while batch := keys[len(pins):len(pins) + length]:
-                try:
-                    pins += await self._pin_batch(batch, deadline, must_exist, if_exists, kinds)
-                except _errors.RefusedError:
-                    if len(batch) <= SHARED_PINS_MAX:
-                        raise
-                    length = SHARED_PINS_MAX  # objd grants no session with so many pins
-        except BaseException:
-            pins.clear()  # a stored traceback must not hold pins
-            raise
-        return pins
+        return _parts.pins(self, keys, _parts.terms_of(timeout, if_exists), kinds)
 
-    async def _pin_batch(self, keys: tuple[_GetKey, ...], deadline: _batches.Deadline,
-                         must_exist: bool, if_exists: bool,
-                         kinds: _batches.Tolerated) -> list[Pin | Exception]:
-        """With `must_exist` the get has no timeout, and searches as _batches.py describes."""
+    async def _pin_batch(self, keys: tuple[_GetKey, ...], terms: _parts.Terms,
+                         kinds: _parts.Tolerated) -> list[Pin | Exception]:
+        self._store._check_open()
+        deadline, must_exist, if_exists = terms
         slots: list[_batches.Slot] = [_errors.OK] * len(keys)
         follows_search = False
         try:
             while asked := [index for index, slot in enumerate(slots) if isinstance(slot, int)]:
                 is_search = must_exist and not follows_search
-                seconds = SEARCH_SECONDS if is_search else deadline.left()
+                seconds = SEARCH_SECONDS if is_search else deadline.seconds()
                 call = _core.get_call(tuple(keys[index] for index in asked), seconds,
                                       if_exists or follows_search)
                 await _awaiting.run(self._store, [call])
+                if call.status == _errors.OK and len(asked) == len(keys):
+                    return call.take_results()
                 _batches.store_results(slots, asked, call.take_results())
                 failed = {index: status for index in asked
                           if isinstance(status := slots[index], int)}

@@ -151,9 +151,15 @@ class Store(BaseStore):
         for the first key that fails. `default` takes the place of each missing object. With
         `return_exceptions`, the exception of each other object that could not be fetched takes its
         place.
+
+        All objects must fit into this node at once, except with `copy`: the call then fetches them
+        in slices if they do not, and releases each slice when it has copied it.
         """
         kinds = _batches.tolerated(default, return_exceptions)
-        slots = _batches.pin_some(self, _several(keys), timeout, if_exists, kinds)
+        keys = _several(keys)
+        if copy and len(keys) > 1:
+            return _batches.copies(self, keys, timeout, if_exists, kinds, default, device)
+        slots = _batches.pin_some(self, keys, timeout, if_exists, kinds)
         return _batches.values_of(slots, default, writable, copy, device)
 
     def get_into(self, key: Key, target: Any, timeout: _ranges.Timeout = ..., *,

@@ -15,38 +15,28 @@ import itertools
 import math
 import operator
 import threading
-import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _core, _errors, _garbage
+from objd import _core, _errors, _garbage, _reports
+from objd._calls import _parts
+from objd._calls._deadline import Deadline as Deadline
+from objd._calls._parts import Keys, Terms, Tolerated
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
+from objd._reads import _lookup
 from objd._values import _encoding
 
 _Key = TypeVar("_Key", bound=str | Id | Ticket)
 _Result = TypeVar("_Result")
-_Keys = tuple[str | Id | Ticket, ...]
 _Timeout = float | None | EllipsisType
 # A pin, the status of the last attempt, or the failure that the caller tolerates.
 Slot = Pin | int | Exception
-Tolerated = tuple[type[Exception], ...]
 
 _CLOSE_CHECK_SECONDS = 0.1
 _ATTEMPT_SECONDS = 1.0
-GET_BATCH = 65536  # the default of objd's client_pins_max
 _WAIT_BATCH = 1024  # a quarter of a session's requests
-
-
-class Deadline:
-    def __init__(self, timeout: float | None) -> None:
-        if timeout is not None and math.isnan(timeout):
-            raise ValueError("timeout is NaN: pass seconds, or None for no limit")
-        self._end = math.inf if timeout is None else time.monotonic() + timeout
-
-    def left(self) -> float:
-        return max(self._end - time.monotonic(), 0.0)
 
 
 def several(keys: Iterable[_Key]) -> tuple[_Key, ...]:
@@ -148,40 +138,71 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float,
         del results  # a stored traceback must not hold pins
 
 
-def pin_all(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool = False) -> list[Pin]:
+def pin_all(client: Client, keys: Keys, timeout: _Timeout, if_exists: bool = False) -> list[Pin]:
     """Returns a pin for each key, or raises for the first that fails and keeps none."""
     return cast(list[Pin], pin_some(client, keys, timeout, if_exists, ()))
 
 
-def pin_some(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool,
+def pin_some(client: Client, keys: Keys, timeout: _Timeout, if_exists: bool,
              kinds: Tolerated) -> list[Pin | Exception]:
     """Like pin_all(), but an exception of these kinds takes the place of its pin."""
+    terms = _parts.terms_of(timeout, if_exists)
+    if len(keys) <= SHARED_PINS_MAX:
+        return _pin_batch(client, keys, terms, kinds)
+    return _parts.run(_parts.pins(_BlockingNode(client), keys, terms, kinds))
+
+
+def copies(client: Client, keys: Keys, timeout: _Timeout, if_exists: bool, kinds: Tolerated,
+           default: object, device: Any) -> list[Any]:
+    terms = _parts.terms_of(timeout, if_exists)
+    return _parts.run(_parts.Copies(_BlockingNode(client), keys, terms, kinds, default,
+                                    device).get())
+
+
+class _BlockingNode:
+    """The _parts.Node of a blocking store."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    async def _pin_batch(self, keys: Keys, terms: Terms, kinds: Tolerated) -> list[Pin | Exception]:
+        return _pin_batch(self._client, keys, terms, kinds)
+
+    async def _values_of(self, slots: list[Pin | Exception], default: object, writable: bool,
+                         copy: bool, device: Any) -> list[Any]:
+        return values_of(slots, default, writable, copy, device)
+
+    async def _room_bytes(self) -> int:
+        return _reports.Node(self._client).room_for_copies()
+
+    async def lookup(self, keys: Keys, timeout: float | None) -> list[_lookup.Presence]:
+        return _lookup.lookup(self._client, keys, timeout, is_use=False)
+
+
+def _pin_batch(client: Client, keys: Keys, terms: Terms, kinds: Tolerated) -> list[Pin | Exception]:
     client._check_open()
-    deadline = Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
-    slots: list[Slot] = [_errors.OK] * len(keys)
-    start, length = 0, GET_BATCH
+    if not keys:
+        return []
+    # The first attempt takes what is in memory, and needs no thread.
+    slots: list[Any]
+    slots, message = client._get_many(keys, 0, terms.if_exists)
     try:
-        while batch := range(start, min(start + length, len(keys))):
-            try:
-                _pin_batch(client, keys, slots, batch, deadline, timeout is ... or if_exists,
-                           if_exists, kinds)
-                start = batch.stop
-            except _errors.RefusedError:
-                if len(batch) <= SHARED_PINS_MAX:
-                    raise
-                length = SHARED_PINS_MAX  # objd grants no session with so many pins
-        return [slot for slot in slots if not isinstance(slot, int)]
-    finally:
+        if message:
+            _pin_rest(client, keys, slots, message, terms, kinds)
+        return slots
+    except BaseException:
         slots.clear()  # a stored traceback must not hold pins
+        raise
 
 
-def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
-               deadline: Deadline, must_exist: bool, if_exists: bool, kinds: Tolerated) -> None:
-    seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
-    follows_search, slices = False, itertools.count(1)
+def _pin_rest(client: Client, keys: Keys, slots: list[Slot], message: str, terms: Terms,
+              kinds: Tolerated) -> None:
+    """Goes on after the first attempt, until each slot has a pin or an exception."""
+    deadline, if_exists = terms.deadline, terms.if_exists
+    must_exist = terms.must_exist or if_exists
+    seconds, follows_search, slices = 0.0, False, itertools.count(1)
     while True:
-        message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search, slices)
-        failed = {index: status for index in batch if isinstance(status := slots[index], int)}
+        failed = {index: status for index, status in enumerate(slots) if isinstance(status, int)}
         final = set(failed.values()) - {_errors.OK, _errors.TIMEOUT}
         if not must_exist or seconds == 0 or follows_search:
             final.discard(_errors.NOT_FOUND)
@@ -192,38 +213,39 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
         if not failed:
             return
         if _errors.OK in failed.values():  # the session had no pins left, and was replaced
-            seconds = min(seconds, deadline.left())
-            continue
-        left = deadline.left()
-        if left == 0:
+            seconds = min(seconds, deadline.seconds())
+        elif deadline.is_poll or (seconds > 0 and deadline.left() == 0):
             for index, status in failed.items():
                 status = _errors.TIMEOUT if follows_search else status
                 error = _errors.from_status(status, message, keys[index], waited=seconds > 0)
                 fail(slots, index, error, kinds)
             return
-        if len(failed) < len(batch):
-            drop_pins(slots, batch)
-        if follows_search:
-            seconds, follows_search = min(SEARCH_SECONDS, left), False
-        elif seconds > 0 and _errors.NOT_FOUND in failed.values():
-            seconds = min(_ATTEMPT_SECONDS, left)
-        elif seconds > 0:  # all exist, so a long attempt ends when they arrive
-            seconds = min(max(ARRIVAL_SECONDS, 2 * seconds), left)
-            follows_search = must_exist and not if_exists
         else:
-            seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)
+            if len(failed) < len(slots):
+                drop_pins(slots, range(len(slots)))
+            if follows_search:
+                seconds, follows_search = SEARCH_SECONDS, False
+            elif seconds > 0 and _errors.NOT_FOUND in failed.values():
+                seconds = _ATTEMPT_SECONDS
+            elif seconds > 0:  # all exist, so a long attempt ends when they arrive
+                seconds = max(ARRIVAL_SECONDS, 2 * seconds)
+                follows_search = must_exist and not if_exists
+            else:
+                seconds = SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS
+            seconds = min(seconds, deadline.seconds())
+        message = _fill(client, keys, slots, seconds, if_exists or follows_search, slices)
 
 
-def _fill(client: Client, keys: _Keys, slots: list[Slot], batch: range,
-          seconds: float, if_exists: bool, slices: Iterator[int]) -> str:
+def _fill(client: Client, keys: Keys, slots: list[Slot], seconds: float, if_exists: bool,
+          slices: Iterator[int]) -> str:
     """Asks once for the slots that have no pin. Returns the message of the failures."""
-    empty = [index for index in batch if isinstance(slots[index], int)]
-    is_whole = len(empty) == len(batch)  # as it mostly is, and slices cost far less than loops
-    asked = keys[batch.start:batch.stop] if is_whole else tuple(keys[index] for index in empty)
+    empty = [index for index, slot in enumerate(slots) if isinstance(slot, int)]
+    is_whole = len(empty) == len(slots)  # as it mostly is, and slices cost far less than loops
+    asked = keys if is_whole else tuple(keys[index] for index in empty)
     call = functools.partial(client._get_many, asked, if_exists=if_exists)
     results, message = _attempt(client, call, seconds, slices)
     if is_whole:
-        slots[batch.start:batch.stop] = results
+        slots[:] = results
     else:
         store_results(slots, empty, results)
     return message

@@ -49,6 +49,9 @@ class Budget:
         least = 0.001 if self.has_failed else min(self._timeout, _LEAST_SECONDS)
         return max(self._began + self._timeout - time.monotonic(), least)
 
+    def is_spent(self) -> bool:
+        return self._timeout is not None and time.monotonic() >= self._began + self._timeout
+
 
 def run(client: Client, steps: Steps) -> list[Any]:
     try:

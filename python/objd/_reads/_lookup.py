@@ -3,7 +3,7 @@
 import dataclasses
 import time
 
-from objd._calls._batches import Deadline
+from objd._calls._deadline import Deadline
 from objd._core import SEARCH_SECONDS, Client, Id, Ticket, look_up
 from objd._errors import TimedOutError
 

@@ -124,10 +124,12 @@ class Read:
 
     def _read_if_within(self, ranges: list[_Range]) -> Steps:
         """Like _read(), but allocates only for the ranges that end within their objects."""
+        budget = None if isinstance(self.timeout, EllipsisType) else Budget(self.timeout)
         ends = yield from self._read([(key, self._offset(offset + size), 0, version)
                                       for key, offset, size, version in ranges])
         within = [each for each, end in zip(ranges, ends) if isinstance(end, _Got)]
-        outcomes = iter((yield from self._read(within)))
+        read = dataclasses.replace(self, timeout=budget.left()) if budget else self
+        outcomes = iter((yield from read._read(within)))
         return [next(outcomes) if isinstance(end, _Got) else end for end in ends]
 
     def _read_clipped(self, ranges: list[_Range]) -> Steps:
