@@ -269,7 +269,8 @@ class Store(BaseStore):
 
         The result is a writable memoryview. Its memory is freed when nothing refers to it.
         Registering is slow, so keep a few large buffers and slice them. Raises LimitError beyond
-        the node's registered_memory_max.
+        the node's registered_memory_max. A forked child shares the memory, so a read into it raises
+        ValueError there: each worker allocates its own.
         """
         return _registered.allocate(self, size)
 

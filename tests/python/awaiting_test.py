@@ -97,6 +97,22 @@ async def test_cancellation_leaves_nothing(store, call):
     await store.aio.put("b", bytes(20 * MIB))
 
 
+@pytest.mark.parametrize("size", [100, MIB])
+@pytest.mark.parametrize("cancels", [1, 2])
+@in_loop
+async def test_a_cancelled_put_stores_nothing_that_its_source_gets_later(store, size, cancels):
+    source, keys = np.ones(size, "u1"), [str(number) for number in range(20)]
+    with stopped(store):
+        task = await started(store.aio.put_many(dict.fromkeys(keys, source)))
+        for _ in range(cancels):
+            task.cancel()
+            await asyncio.sleep(0)
+        await asyncio.wait([task])
+        source[:] = 2
+    await store.aio.put("later", bytes(MIB))
+    assert all(each is None or (each == 1).all() for each in store.get_many(keys, default=None))
+
+
 @pytest.mark.parametrize("turns", [0, 1, 2])
 @in_loop
 async def test_a_cancellation_that_crosses_the_answer_leaks_no_pin(store, turns):

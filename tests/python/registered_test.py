@@ -8,7 +8,7 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, MIB, Child
+from support import DEADLINE, MIB, Background, Child
 
 DATA = np.random.default_rng(1).bytes(2 * MIB)
 
@@ -86,3 +86,100 @@ def test_bad_arguments(store, file):
                 (TypeError, "descriptor", lambda: store.register("name"))]:
             with pytest.raises(error, match=message):
                 call()
+
+
+READS = {
+    "get_into": lambda aio, key, buffer: aio.get_into(key, buffer, DEADLINE),
+    "ranges": lambda aio, key, buffer: aio.read_ranges_into([(key, 0, np.asarray(buffer))], None),
+    "wait_for": lambda aio, key, buffer: asyncio.wait_for(aio.get_into(key, buffer), 0.01)}
+
+
+@pytest.mark.parametrize("read, end", [
+    ("get_into", "cancel"), ("ranges", "cancel"), ("wait_for", "timeout"), ("get_into", "close"),
+    ("get_into", "close and cancel")])
+def test_an_interrupted_task_ends_only_when_nothing_can_write_to_its_buffer(nodes, read, end):
+    async def interrupt():
+        with support.stopped(store):
+            task = asyncio.create_task(READS[read](store.aio, key, buffer))
+            await asyncio.sleep(0)
+            if "close" in end:
+                store.close()
+            for _ in range(3):
+                assert not (await asyncio.wait([task], timeout=0.15))[0]
+                if "cancel" in end:
+                    task.cancel()
+        await asyncio.wait([task], timeout=DEADLINE)
+        buffer[:] = bytes(len(DATA))
+        return asyncio.CancelledError if task.cancelled() else type(task.exception())
+
+    nodes[0].put(key := objd.Id.random(), DATA, visible=True)
+    with objd.connect(nodes[1].socket) as store:
+        buffer = store.allocate(len(DATA))
+        assert asyncio.run(interrupt()) is {
+            "timeout": asyncio.TimeoutError, "close": objd.ClosedError}.get(end,
+                                                                            asyncio.CancelledError)
+    assert nodes[1].read(key, DEADLINE) == DATA and buffer == bytes(len(DATA))
+    nodes[0].delete(key)
+
+
+def test_a_cancelled_read_into_other_memory_does_not_wait_for_objd(store):
+    async def main():
+        with support.stopped(store), pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(store.aio.get_into("late", buffer, None), 0.01)
+        buffer[:] = b"mine"
+        await store.aio.put("late", b"late")
+        assert await store.aio.read("late") == b"late"
+
+    buffer = bytearray(4)
+    assert Background(lambda: asyncio.run(main())).result() is None
+    assert buffer == b"mine"
+
+
+def test_a_child_cannot_read_into_any_view_of_what_its_parent_has_allocated(store):
+    store.put_many({"bytes": b"\1" * 64, "array": np.ones(8), "dict": {"w": [np.ones(8)]}})
+    buffer = store.allocate(MIB)
+    array = np.frombuffer(buffer)
+    reads = [lambda calls: calls.get_into("bytes", buffer),
+             lambda calls: calls.get_into("bytes", buffer[-64:].cast("Q")),
+             lambda calls: calls.get_into("array", array[100:84:-2]),
+             lambda calls: calls.get_into("dict", {"w": [array[8:16]]}),
+             lambda calls: calls.read_ranges_into(
+                 iter([("bytes", 0, bytearray(8)), ("bytes", 0, array[-1:])]),
+                 return_exceptions=True)]
+
+    def child():
+        for read in reads:
+            with pytest.raises(ValueError, match=rf"process {os.getppid()} .* allocate\(\)"):
+                read(store)
+            with pytest.raises(ValueError, match="allocate"):
+                asyncio.run(read(objd.connect(store.socket).aio))
+        own = store.allocate(64)
+        assert store.get_into("bytes", own) == 64 and own == b"\1" * 64
+
+        def grandchild():
+            for target in own, buffer:
+                with pytest.raises(ValueError, match="allocate"):
+                    store.get_into("bytes", target)
+            yield
+
+        with Child(grandchild) as forked:
+            forked.step()
+        yield
+
+    with Child(child) as forked:
+        forked.step()
+    assert buffer == bytes(MIB)
+    assert store.get_into("bytes", buffer) == 64
+
+
+def test_a_child_reads_into_a_file_that_its_parent_has_registered(store, file):
+    store.put("a", b"shared")
+    buffer = store.register(file)
+
+    def child():
+        store.get_into("a", buffer)
+        yield
+
+    with Child(child) as forked:
+        forked.step()
+    assert buffer[:6] == b"shared"

@@ -10,7 +10,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from objd import _core, _errors, _garbage, _threads
 from objd._core import Call, Client
@@ -18,6 +18,8 @@ from objd._core import Call, Client
 if TYPE_CHECKING:
     import concurrent.futures
     from asyncio import AbstractEventLoop, Future, Lock, TimerHandle
+
+_Result = TypeVar("_Result")
 
 # A cancelled task waits this long for objd to confirm, because its loop may end with the task.
 _CANCEL_SECONDS = 0.1
@@ -33,6 +35,7 @@ class _Group:
         self.pending: dict[Call, _Reader] = {}
         self.wanted = wanted  # successes that are still missing
         self._waker: Future[None] | None = None
+        self._ended: Future[None] | None = None
         self._timer: TimerHandle | None = None
 
     def on_end(self, call: Call) -> None:
@@ -40,6 +43,8 @@ class _Group:
         self.wanted -= call.status == _errors.OK
         if self.wanted == 0 or not self.pending:
             self.wake()
+        if self._ended is not None and not self.pending:
+            self._ended.set_result(None)
 
     def wake(self) -> None:
         if self._waker is not None and not self._waker.done():
@@ -48,6 +53,11 @@ class _Group:
     def sleep(self) -> "Future[None]":
         self._waker = self.loop.create_future()
         return self._waker
+
+    def sleep_until_ended(self) -> "Future[None]":
+        """Unlike with sleep(), only the end of the last call wakes the task."""
+        self._ended = self.loop.create_future()
+        return self._ended
 
     async def sleep_and_collect(self) -> None:
         """Like sleep(), and collects garbage if the calls may be waiting for room."""
@@ -91,7 +101,7 @@ class _Reader:
                 _core.cancel_call(self._session, call)
 
     def interrupt(self, client: Client) -> None:
-        """Cancels the calls of one store, and wakes their tasks at once."""
+        """Cancels the calls of one store, and wakes their tasks."""
         for call, group in self._groups.copy().items():
             if group.client is client:
                 self.cancel(call)
@@ -141,8 +151,13 @@ def _forget_parents_readers() -> None:
 os.register_at_fork(after_in_child=_forget_parents_readers)
 
 
-async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
-    """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
+async def run(client: Client, calls: Iterable[Call], wanted: int = 1,
+              fills_memory: bool = False) -> None:
+    """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest.
+
+    With `fills_memory` the calls write to memory of the caller's, so an exception also waits for
+    their end. A put needs no such wait: libobj seals no copy that it ends after the cancel.
+    """
     import asyncio  # slow to import, but the caller has already imported it
 
     if not client._is_connected():
@@ -165,10 +180,28 @@ async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
         _cancel_pending(group)
         for call in started:
             call.take_results()  # a stored traceback must not hold pins
-        if group.pending and isinstance(error, asyncio.CancelledError):
+        if fills_memory and not isinstance(error, GeneratorExit):  # or else the loop has ended
+            if group.pending:
+                await to_end(group.sleep_until_ended())
+        elif group.pending and isinstance(error, asyncio.CancelledError):
             await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
         raise
     _cancel_pending(group)
+
+
+async def to_end(future: "Future[_Result]") -> _Result:
+    """Returns the future's result. A task that is cancelled, however often, first waits for it."""
+    import asyncio  # slow to import, but the caller has already imported it
+
+    try:
+        return await asyncio.shield(future)
+    except asyncio.CancelledError:
+        while not future.done():
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait([future])
+        raise
+    finally:
+        del future  # a cycle with the exception would hold pins
 
 
 async def _start_in_new_session(client: Client, call: Call) -> object:

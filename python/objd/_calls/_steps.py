@@ -109,7 +109,7 @@ async def _wait_for(client: Client, step: Any) -> None:
     import asyncio
 
     if isinstance(step, Call):
-        await _awaiting.run(client, [step])
+        await _awaiting.run(client, [step], fills_memory=isinstance(step, RangeCall))
     elif isinstance(step, StagedRead):
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(_awaiting.run(client, [step.call]), None if step.timeout is None
@@ -124,11 +124,6 @@ async def _in_thread(streams: Streams, *call: Any) -> Any:
 
     future = asyncio.get_running_loop().run_in_executor(None, streams.run, *call)
     try:
-        return await asyncio.shield(future)
-    except asyncio.CancelledError:
-        while not future.done():
-            with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.wait([future])
-        raise
+        return await _awaiting.to_end(future)
     finally:
         del future, call  # a cycle with the exception would hold pins

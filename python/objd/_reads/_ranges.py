@@ -13,6 +13,7 @@ from objd._calls._steps import Budget, StagedRead, Steps as Steps, run as run  #
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
 from objd._device import _device_bytes
 from objd._device._device_reads import DeviceRead
+from objd._reads import _allocations
 from objd._values import _buffers
 
 Timeout = float | None | EllipsisType
@@ -57,7 +58,8 @@ class Read:
 
     def into(self, ranges: Iterable[_Given], client: Client | None = None) -> Steps:
         """`client` registers the staging buffers of targets on a device."""
-        targets = _buffers.Targets()
+        targets, ranges = _buffers.Targets(), list(ranges)
+        _allocations.check(buffer for _, _, buffer in ranges)
         wanted = self._with_versions(
             [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges])
         outcomes = yield from (self._read_to_devices(wanted, client) if targets.has_device

@@ -6,6 +6,7 @@ import os
 from typing import Protocol
 
 from objd import _core
+from objd._reads import _allocations
 
 
 class File(Protocol):
@@ -17,7 +18,7 @@ def allocate(client: _core.Client, size: int) -> memoryview:
     size = operator.index(size)
     if not 0 < size < 1 << 63:
         raise ValueError(f"the size is {size}: pass at least one byte, and fewer than 2**63")
-    return _core.allocate_buffer(client, size)
+    return _allocations.claim(_core.allocate_buffer(client, size))
 
 
 def register(client: _core.Client, file: int | File, size: int | None, offset: int) -> memoryview:

@@ -12,6 +12,7 @@ from objd._calls._steps import Steps
 from objd._core import ARRIVAL_SECONDS, Client, Id, Pin, Ticket
 from objd._device import _devices
 from objd._device._devices import Streams
+from objd._reads import _allocations
 from objd._reads._lookup import Presence
 from objd._reads._ranges import Read, Timeout
 from objd._values import _buffers, _encoding, _filling
@@ -45,6 +46,7 @@ class ValueRead:
     """One call of get_into(). Its steps return the size of the data, or nothing if it must get."""
 
     def __init__(self, key: Any, target: Any, timeout: Timeout) -> None:
+        _allocations.check([target])
         self._has_ticket = isinstance(key, Ticket)
         # A ticket may lead to another put than the one that the lookup names.
         self._key = key.id if self._has_ticket else key
