@@ -91,10 +91,16 @@ def watch_configurations() -> None:
         check_partners(config.kv_transfer_config, name)
         if name == BY_RANK:
             _check_no_states(config.model_config)
-        was_caching = cache.enable_prefix_caching
-        adapt_to_model(config)
-        # A block of such a model may depend on the tokens after it.
-        if was_caching and not cache.enable_prefix_caching:
+        # vLLM turns its cache off if a block may depend on the tokens after it, which shows only
+        # while the cache is on. State layers adapt to the flag, and are refused without it.
+        wanted = cache.enable_prefix_caching
+        was_caching = cache.enable_prefix_caching = wanted or not _has_states(config.model_config)
+        try:
+            adapt_to_model(config)
+            is_caching = cache.enable_prefix_caching
+        finally:
+            cache.enable_prefix_caching = wanted
+        if was_caching and not is_caching:
             raise refusal(f"{config.model_config.model}, for which vLLM turns its own prefix cache "
                           "off", by=name)
 

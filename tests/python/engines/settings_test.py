@@ -65,9 +65,13 @@ def test_a_configuration_is_refused_before_any_weight_is_loaded(configure, conne
         configure(connector, **flags)
 
 
+@pytest.mark.parametrize("is_caching", [True, False])
 @pytest.mark.parametrize("name", [NEW, OLD])
-def test_a_model_that_must_not_be_cached_is_refused(configure, monkeypatch, name):
+def test_a_model_that_must_not_be_cached_is_refused(configure, monkeypatch, name, is_caching):
     from vllm.model_executor.models import config
+
+    made = configure(transfer(name), enable_prefix_caching=is_caching)
+    assert made.cache_config.enable_prefix_caching is is_caching
 
     def turn_off(vllm_config):
         vllm_config.cache_config.enable_prefix_caching = False
@@ -75,7 +79,7 @@ def test_a_model_that_must_not_be_cached_is_refused(configure, monkeypatch, name
     monkeypatch.setitem(config.MODELS_CONFIG_MAP, "LlamaForCausalLM", type(
         "Hook", (config.VerifyAndUpdateConfig,), {"verify_and_update_config": turn_off}))
     with pytest.raises(ValueError, match=f"{name} .*turns its own prefix cache off"):
-        configure(transfer(name))
+        configure(transfer(name), enable_prefix_caching=is_caching)
     assert configure(transfer("ExampleConnector"))
 
 
