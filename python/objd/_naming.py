@@ -1,17 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """The arguments of the adapters. Each takes a store, the path of a socket, or nothing."""
 import difflib
-import logging
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from types import EllipsisType
+from typing import Any
 
 from objd._store import Store, socket_path
 
 StoreLike = Store | str | os.PathLike[str] | None
 Name = str | os.PathLike[str] | EllipsisType
 
-_log = logging.getLogger("objd")
+_TRUTHS = {**dict.fromkeys(("1", "true", "yes", "on"), True),
+           **dict.fromkeys(("0", "false", "no", "off", ""), False)}
+_Parser = tuple[Callable[[str], object], str]  # with the texts that it takes
+_FLAG: _Parser = _TRUTHS.__getitem__, "yes, no, true, false, on, off, 1 or 0"
+_COUNT: _Parser = int, "a whole number"
+_PARSERS: dict[str, _Parser] = {
+    "durable": _FLAG, "partial": _FLAG, "read_only": _FLAG, "replicas": _COUNT, "part_size": _COUNT,
+    "grace": (float, "a number of seconds"),
+    "timeout": (lambda text: None if text == "none" else float(text), "seconds, or none")}
 
 
 def as_store(store: StoreLike, socket: StoreLike = None) -> Store:
@@ -41,8 +49,21 @@ def store_and_name(store: StoreLike, name: Name, of_what: str) -> tuple[Store, s
     return found, text
 
 
-def warn_of_ignored(given: Iterable[str], own: Sequence[str], advice: str) -> None:
-    """Warns of each name that resembles an option of objd. The others belong to the host."""
+def parsed(**options: Any) -> dict[str, Any]:
+    """Converts the options of files that are text, as from the environment or an INI file."""
+    for name, value in options.items():
+        if isinstance(value, str):
+            parse, texts = _PARSERS[name]
+            try:
+                options[name] = parse(value.strip().lower())
+            except (KeyError, ValueError):
+                raise ValueError(f"the option {name} is {value!r}: pass {texts}") from None
+    return options
+
+
+def misspelling(given: Iterable[str], own: Sequence[str]) -> str | None:
+    """Describes a name that only resembles an option of objd. The others belong to the host."""
     for name in given:
-        for meant in difflib.get_close_matches(name, own, 1, 0.8):
-            _log.warning("the option %r is ignored; if it means %r, %s", name, meant, advice)
+        if name not in own and (meant := difflib.get_close_matches(name, own, 1, 0.8)):
+            return f"no option {name!r}, but {meant[0]!r}"
+    return None

@@ -2,6 +2,7 @@
 """The protocol objd:// for fsspec, and so for pandas, Arrow and xarray."""
 import datetime
 import errno
+import functools
 import io
 import logging
 import os
@@ -21,6 +22,12 @@ __all__ = ["FileSystem"]
 
 _READ_AHEAD_BYTES = 256 << 10
 _OPTIONS = ("store", "socket", "replicas", "durable", "timeout", "part_size", "grace", "partial")
+# A file cannot have these options of put().
+_OPTIONS_OF_PUTS = frozenset(("cache", "exclusive", "if_version", "keep", "scope", "ttl"))
+# The methods that take any keyword. fsspec's other such methods pass theirs to one of these.
+_CALLS = ("cat", "cat_file", "cat_ranges", "copy", "cp_file", "du", "exists", "expand_path", "find",
+          "get", "get_file", "glob", "info", "lexists", "ls", "mkdir", "mv", "open", "pipe",
+          "pipe_file", "put", "put_file", "touch", "walk")
 # fsspec and its callers pass these to any file system.
 _OPTIONS_OF_FSSPEC = (
     "add_aliases", "add_docs", "asynchronous", "auto_mkdir", "batch_size", "block_size",
@@ -44,12 +51,36 @@ def _raise_unless_missing(error: OSError) -> None:
         raise error
 
 
+@functools.lru_cache(256)
+def _check_keywords(names: tuple[str, ...]) -> None:
+    """fsspec's callers pass keywords of their own to any file system, so others are no error."""
+    if unknown := _OPTIONS_OF_PUTS.intersection(names):
+        raise TypeError(f"objd:// has no option {min(unknown)!r}: it takes {', '.join(_OPTIONS)}")
+    if typo := _naming.misspelling(names, _OPTIONS):
+        raise TypeError(f"objd:// has {typo}")
+
+
+def _with_own_options(method: Callable[..., Any]) -> Callable[..., Any]:
+    """Runs a call that has options of objd on a file system with these options."""
+    @functools.wraps(method)
+    def call(self: "FileSystem", *arguments: Any, **keywords: Any) -> Any:
+        if keywords:
+            _check_keywords(tuple(keywords))
+            if options := {name: keywords.pop(name) for name in _OPTIONS if name in keywords}:
+                self = self._with_options(options)
+        return method(self, *arguments, **keywords)
+
+    return call
+
+
 class FileSystem(AbstractFileSystem):
     """The named objects of a cluster as files. `store`, or `socket`, names the daemon.
 
     `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
     parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has
     the files that are there, and neither waits nor fails for others.
+
+    A single call takes these options too. Each may be text, as fsspec's configuration gives it.
     """
 
     protocol = "objd"
@@ -63,8 +94,9 @@ class FileSystem(AbstractFileSystem):
         if unknown := sorted(options.keys() - _OPTIONS_OF_FSSPEC):
             raise TypeError(f"objd:// has no option {unknown[0]!r}: it takes {', '.join(_OPTIONS)}")
         super().__init__(**options)
-        self._files = Files(_naming.as_store(store, socket), replicas, durable, timeout, part_size,
-                            grace, partial)
+        self._files = Files(_naming.as_store(store, socket), **_naming.parsed(
+            replicas=replicas, durable=durable, timeout=timeout, part_size=part_size, grace=grace,
+            partial=partial))
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -191,8 +223,7 @@ class FileSystem(AbstractFileSystem):
         data = self._files.read_small(path, start, end)
         return self._files.read_newest(path, start, end) if data is None else data
 
-    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
-        _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **_: Any) -> None:
         path = self._name(path)
         if self._intrans:
             with self.open(path, "xb" if mode == "create" else "wb") as file:
@@ -238,12 +269,20 @@ class FileSystem(AbstractFileSystem):
 
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
               autocommit: bool = True, **options: Any) -> AbstractBufferedFile:
-        _naming.warn_of_ignored(options, _OPTIONS, "pass it to the file system, not to one call")
         path = self._name(path)
         if mode == "rb":
             return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
         self._check_target(path)
         return _Writer(self, path, mode, autocommit)
+
+    def _with_options(self, options: dict[str, Any]) -> "FileSystem":
+        arguments = self.storage_args
+        if "store" in options or "socket" in options:
+            arguments, options = (), {"store": None, "socket": None} | options
+        other = type(self)(*arguments, **self.storage_options | options)
+        if self._intrans:
+            other._intrans, other._transaction = True, self.transaction
+        return other
 
     def _check_target(self, path: str) -> None:
         """Keeps a new file from giving one name to a file and to a directory."""
@@ -287,6 +326,10 @@ class FileSystem(AbstractFileSystem):
             return str(self.info(path)["type"])
         except FileNotFoundError:
             return None
+
+
+for _call in _CALLS:
+    setattr(FileSystem, _call, _with_own_options(getattr(FileSystem, _call)))
 
 
 class _Reader(AbstractBufferedFile):

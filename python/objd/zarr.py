@@ -55,12 +55,13 @@ class Store(zarr.abc.store.Store):
     def __init__(self, store: _naming.StoreLike = None, prefix: _naming.Name = ..., *,
                  read_only: bool = False, replicas: int = 1, durable: bool = False,
                  timeout: float | None = 60.0, partial: bool = False) -> None:
-        super().__init__(read_only=read_only)
+        super().__init__(**_naming.parsed(read_only=read_only))
         store, prefix = _naming.store_and_name(store, prefix, "a prefix")
         if not _directory(prefix):
             raise ValueError(f"the prefix is {prefix!r}: pass a name, since Zarr may delete all "
                              "that is below it")
-        self._files = Files(store, replicas, durable, timeout, partial=partial)
+        self._files = Files(store, **_naming.parsed(replicas=replicas, durable=durable,
+                                                    timeout=timeout, partial=partial))
         self._root = self._files.resolve(prefix.strip("/")) + "/"
 
     @functools.cached_property
@@ -129,7 +130,9 @@ class Store(zarr.abc.store.Store):
         found = await self._look_up(key)
         is_plain = not found or found.size != MANIFEST.size
         if not (is_plain and await self._put(key, value, found.version if found else 0)):
-            await asyncio.to_thread(self.set_sync, key, value)
+            # The thread goes on if this task is cancelled, and the caller may then reuse its array.
+            own = type(value).from_bytes(value.to_bytes())
+            await asyncio.to_thread(self.set_sync, key, own)
 
     def set_sync(self, key: str, value: Any) -> None:
         self._check_writable()

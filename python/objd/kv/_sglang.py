@@ -43,8 +43,8 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
 
     def __init__(self, storage_config: Any, _: object = None) -> None:
         extra = storage_config.extra_config or {}
-        _naming.warn_of_ignored(extra.keys() - {*_OPTIONS}, _OPTIONS,
-                                "correct the extra configuration")
+        if typo := _naming.misspelling(extra, _OPTIONS):
+            raise refusal(f"it has {typo}. Correct the extra configuration")
         self._release = Release()
         self._weights = Weights(self._release, extra.get("weights"))
         self._names = Names(self._release, storage_config, self._weights, extra.get("namespace"))

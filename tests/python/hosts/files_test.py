@@ -363,15 +363,67 @@ def test_a_file_that_an_exception_handler_writes_is_stored(store):
         assert gzip.decompress(fs.cat("report.gz")) == b"why"
 
 
-def test_options_are_checked(store, caplog):
+def test_options_are_checked(store):
     FileSystem(store=store.socket, use_listings_cache=False, skip_instance_cache=True).touch("f")
     for name in ("replica", "ttl"):
         with pytest.raises(TypeError, match=f"no option '{name}'"):
             FileSystem(store, **{name: 2})
-    assert not caplog.records
-    FileSystem(socket=store).pipe_file("f", b"", replicas=2)
-    FileSystem(store).open("f", "wb", durabel=True).close()
-    assert "'replicas'" in caplog.text and "'durabel'" in caplog.text
+        with pytest.raises(TypeError, match=f"no option '{name}'"):
+            FileSystem(socket=store).pipe("g", b"", **{name: 2})
+    FileSystem(store).open("f", "wb", of_another_library=True).close()
+    assert FileSystem(store).ls("", detail=False) == ["f"]
+
+
+WRITES = {
+    "pipe": lambda fs, _, **options: fs.pipe({"new": b"x"}, **options),
+    "write_bytes": lambda fs, _, **options: fs.write_bytes("new", b"x", **options),
+    "write_text": lambda fs, _, **options: fs.write_text("new", "x", **options),
+    "compressed": lambda fs, _, **options: fs.open("new", "wb", compression="gzip",
+                                                   **options).close(),
+    "touch": lambda fs, _, **options: fs.touch("new", **options),
+    "put": lambda fs, file, **options: fs.put(file, "new/file", **options),
+    "cp": lambda fs, _, **options: fs.cp("old", "new", **options),
+    "mv": lambda fs, _, **options: fs.mv("old", "new", **options),
+    "mkdir": lambda fs, _, **options: fs.mkdir("new", **options)}
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_a_single_call_takes_options(nodes, write):
+    fs = FileSystem(nodes[0])
+    fs.pipe("old", b"x")
+    WRITES[write](fs, __file__, replicas=2)
+    assert {each.replicas for each in nodes[0].list("new", cluster=True)} == {2}
+    fs.pipe("later", b"x")
+    assert nodes[0].describe("later").replicas == 1
+
+
+def test_a_call_with_options_joins_the_transaction_and_may_name_another_daemon(nodes):
+    fs = FileSystem(nodes[0])
+    with fs.transaction:
+        fs.pipe("f", b"abc", part_size=2)
+        assert not fs.exists("f")
+    assert fs.cat("f") == b"abc" and len(parts(nodes[0])) == 2
+    with support.start() as other:
+        fs.pipe("f", b"other", socket=other.socket)
+        assert fs.cat_ranges(["f"], 0, 5, store=other) == [b"other"] and fs.cat("f") == b"abc"
+        assert pickle.loads(pickle.dumps(fs.open("f", store=other))).read() == b"other"
+
+
+def test_options_may_be_text_from_the_environment(nodes, monkeypatch):
+    def configured(**texts):
+        monkeypatch.setitem(fsspec.config.conf, "objd", {})
+        fsspec.config.set_conf_env(fsspec.config.conf, {
+            f"FSSPEC_OBJD_{name.upper()}": text for name, text in texts.items()})
+        return fsspec.filesystem("objd", socket=nodes[0].socket)
+
+    for text in "no", "0", "False", "off", "yes", "1", "TRUE", "on":
+        files = configured(partial=text, durable=text)._files
+        assert files.partial is files.durable is (text in ("yes", "1", "TRUE", "on"))
+    configured(replicas="2", part_size="2", timeout="None", grace="2.5").pipe("f", b"abc")
+    assert nodes[0].describe("f").replicas == 2 and parts(nodes[0])
+    for name in "partial", "durable", "replicas", "part_size", "timeout", "grace":
+        with pytest.raises(ValueError, match=f"{name} is 'maybe': pass"):
+            configured(**{name: "maybe"})
 
 
 def test_one_name_is_never_a_file_and_a_directory(node):

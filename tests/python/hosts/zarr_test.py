@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store under Zarr's own suite, the races that it misses, and xarray."""
 import asyncio
+import threading
 
 import numpy as np
 import pytest
@@ -164,3 +165,31 @@ def test_xarray_by_store_and_by_url(nodes):
     assert xarray.open_zarr("objd://set", storage_options=far, chunks=None).equals(table)
     (2 * table).to_zarr("objd://set", mode="w", storage_options=near)
     assert xarray.open_zarr(Store(nodes[1], "set"), chunks=None).equals(2 * table)
+
+
+def test_a_cancelled_set_stores_no_later_bytes(nodes, monkeypatch):
+    async def cancel_and_reuse():
+        task = asyncio.create_task(store.set("k", cpu.Buffer.from_bytes(data)))
+        await asyncio.to_thread(has_begun.wait, support.DEADLINE)
+        task.cancel()
+        await asyncio.wait([task])
+        data[:] = b"bad"
+        may_end.set()
+
+    def late_set(key, value, set_sync=Store.set_sync):
+        has_begun.set()
+        may_end.wait(support.DEADLINE)
+        set_sync(store, key, value)
+
+    store, data = Store(nodes[0], "a"), bytearray(b"new")
+    has_begun, may_end = threading.Event(), threading.Event()
+    FileSystem(nodes[0], part_size=2).pipe("a/k", b"in parts")  # only a thread replaces such a file
+    monkeypatch.setattr(store, "set_sync", late_set)
+    asyncio.run(cancel_and_reuse())
+    assert nodes[0].read("a/k") == b"new"
+
+
+def test_options_may_be_text(nodes):
+    store = Store(nodes[0], "a", read_only="no", replicas="2", durable="no", partial="no")
+    zarr.create_group(store)
+    assert nodes[0].describe("a/zarr.json").replicas == 2 and store._files.partial is False
