@@ -10,13 +10,17 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
+import sys
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
+from objd._calls import _writes
 from objd._calls._batches import Deadline
+from objd._core import Id, Pin
 from objd._errors import DisconnectedError, Error, ExistsError, NotFoundError
 from objd._reads._lookup import Presence
 from objd._reads._ranges import Read, run
+from objd.kv import _dtypes
 from objd.kv._holds import Holds
 from objd.kv._link import Link, Session
 from objd.kv._transfers import OnDevice, Outcomes, Transfer, judge
@@ -32,7 +36,8 @@ _READ_OPTIONS: dict[str, Any] = {"miss_fast": True, "return_exceptions": True}
 class Call:
     names: list[str]
     pages: Transfer
-    held: dict[int, memoryview]
+    labels: list[bytes]
+    held: dict[int, Pin]
     outcomes: Outcomes = dataclasses.field(default_factory=dict)  # a page without one is a miss
     session: Session | None = None
     stored_bytes: int = 0
@@ -47,6 +52,15 @@ def _left(deadline: Deadline) -> float:
     if (seconds := deadline.left()) == 0:
         raise TimeoutError("the pages took longer than `timeout`")
     return seconds
+
+
+def _existence(found: Presence) -> bool | Exception:
+    return TimeoutError("the directory does not answer") if found.exists is None else found.exists
+
+
+def _encode(name: Id, page: tuple[Any, bytes]) -> tuple[list[Any], bytes]:
+    """Takes the parts and the label of a page."""
+    return _writes.concatenate(name, page[0])[0], page[1]
 
 
 class Calls:
@@ -90,9 +104,7 @@ class Calls:
 
     async def exists(self, call: Call) -> None:
         session = call.session = await self.link.session(self._lookup_timeout)
-        for index, each in enumerate(await self._look_up(session, call.names)):
-            call.outcomes[index] = (TimeoutError("the directory does not answer")
-                                    if each.exists is None else each.exists)
+        call.outcomes.update(enumerate(map(_existence, await self._look_up(session, call.names))))
 
     async def hold(self, hold: object, call: Call) -> None:
         session = call.session = await self.link.session(self._lookup_timeout)
@@ -102,42 +114,47 @@ class Calls:
                                    self._hold_bytes or session.capacity_bytes // _HELD_SHARE)
         seconds = min(self._lookup_timeout + sum(sizes[:count]) / _SLOW_BYTES_PER_SECOND,
                       self._timeout)
-        fetched: list[memoryview] = []
+        fetched: list[Pin] = []
         try:
             get = session.store.aio._pin_some(tuple(call.names[:count]), seconds, True, (Error,))
             for each in await asyncio.wait_for(get, seconds + self._lookup_timeout):
                 if isinstance(each, Exception):
                     call.outcomes[len(fetched)] = not isinstance(each, NotFoundError) and each
                     break
-                fetched.append(each.view())
+                fetched.append(each)
         finally:
             call.outcomes.update(dict.fromkeys(range(self.holds.settle(hold, fetched)), True))
 
     async def read(self, call: Call) -> None:
         names = dict(enumerate(call.names))
         if call.held:
-            for index, data in list(call.held.items()):
-                fits = judge(names.pop(index), call.pages.sizes[index], [data.nbytes])
-                if fits is not True:
+            await self._read_held(call, {index: names.pop(index) for index in call.held})
+        if not names:
+            return
+        session = call.session = await self.link.session(self._timeout)
+        versions: dict[str, int] = {}
+        if typed := [index for index in names if call.labels[index]]:
+            found = dict(zip(typed, await self._look_up(session, (names[n] for n in typed))))
+            for index, fits in (await self._compare(session, call, found)).items():
+                if fits is True:  # a write of another dtype may replace the page meanwhile
+                    versions[names[index]] = found[index].version
+                else:
                     call.outcomes[index] = fits
-                    del call.held[index]
-            await asyncio.wrap_future(
-                self._copier.submit(call.pages.streams.run, call.pages.fill, call.held))
-            call.outcomes.update(dict.fromkeys(call.held, True))
+                    del names[index]
         if names:
-            call.session = await self.link.session(self._timeout)
-            await self._read_stored(call.session, call, names)
+            await self._read_stored(session, call, names, versions)
 
     async def write(self, call: Call) -> None:
         session = call.session = await self.link.session(self._timeout)
         # Of a repeated key, the first page is stored.
         first = {name: index for index, name in reversed(list(enumerate(call.names)))}
-        indices, sizes = sorted(first.values()), call.pages.sizes
+        indices = sorted(first.values())
         found = dict(zip(indices, await self._look_up(session, (call.names[n] for n in indices))))
         await self._put(session, call, [n for n in found if not found[n].exists], replace=False)
         if taken := [n for n, each in call.outcomes.items() if isinstance(each, ExistsError)]:
             found.update(zip(taken, await self._look_up(session, (call.names[n] for n in taken))))
-        fits = {n: each.size == sizes[n] for n, each in found.items() if each.exists}
+        stored = {n: each for n, each in found.items() if each.exists}
+        fits = {n: each is True for n, each in (await self._compare(session, call, stored)).items()}
         call.outcomes.update(dict.fromkeys(taken, True) | fits)
         await self._put(session, call, [n for n in fits if not fits[n]], replace=True)
         for index, name in enumerate(call.names):
@@ -169,13 +186,55 @@ class Calls:
         lookup = session.store.aio.lookup(names, self._lookup_timeout, miss_fast=True)
         return await asyncio.wait_for(lookup, 2 * self._lookup_timeout)
 
-    async def _read_stored(self, session: Session, call: Call, names: dict[int, str]) -> None:
+    async def _compare(self, session: Session, call: Call, found: dict[int, Presence]) -> Outcomes:
+        """Tells which of these puts have the size and the dtypes of their pages."""
+        outcomes: Outcomes = {}
+        for index, each in found.items():
+            outcomes[index] = (judge(call.names[index], call.pages.sizes[index], [each.size])
+                               if each.exists else _existence(each))
+        labelled = [index for index, each in found.items()
+                    if outcomes[index] is True and call.labels[index] and each.metadata_size]
+        if labelled:
+            read = Read(self._timeout, if_exists=True, clip=False, in_metadata=True,
+                        if_version=[found[index].version for index in labelled], **_READ_OPTIONS)
+            labels = await session.store.aio._read(read.as_bytes(
+                (call.names[index], 0, found[index].metadata_size) for index in labelled))
+            for index, label in zip(labelled, labels):
+                outcomes[index] = (not isinstance(label, NotFoundError) and label
+                                   if isinstance(label, Exception)
+                                   else _dtypes.judge(call.names[index], label, call.labels[index]))
+        return outcomes
+
+    async def _read_held(self, call: Call, names: dict[int, str]) -> None:
+        fitting = {}
+        for index, name in names.items():
+            pin = call.held[index]
+            fits = judge(name, call.pages.sizes[index], [pin.view().nbytes])
+            if fits is True:
+                fits = _dtypes.judge(name, pin.metadata(sys.maxsize), call.labels[index])
+            if fits is True:
+                fitting[index] = pin.view()
+            else:
+                call.outcomes[index] = fits
+        try:
+            await asyncio.wrap_future(
+                self._copier.submit(call.pages.streams.run, call.pages.fill, fitting))
+            call.outcomes.update(dict.fromkeys(fitting, True))
+        finally:
+            fitting.clear()  # the copier may keep its last job, and so the pins
+
+    async def _read_stored(self, session: Session, call: Call, names: dict[int, str],
+                           versions: dict[str, int]) -> None:
         reads, deadline = call.pages.reads(session, names, call.outcomes), Deadline(self._timeout)
+
+        def options(ranges: list[Any]) -> dict[str, Any]:
+            wanted = [versions.get(name) for name, _, _ in ranges] if versions else None
+            return {"if_version": wanted, **_READ_OPTIONS}
 
         def read(ranges: list[Any], seconds: float) -> list[Any]:
             if not isinstance(call.pages, OnDevice):
-                return session.store.read_ranges_into(ranges, seconds, **_READ_OPTIONS)
-            staged = Read(seconds, if_exists=True, clip=False, is_staged=True, **_READ_OPTIONS)
+                return session.store.read_ranges_into(ranges, seconds, **options(ranges))
+            staged = Read(seconds, if_exists=True, clip=False, is_staged=True, **options(ranges))
             return run(session.store, staged.into(ranges))
 
         def fill() -> None:
@@ -192,7 +251,7 @@ class Calls:
                 ranges = next(reads)
                 while True:
                     ranges = reads.send(await session.store.aio.read_ranges_into(
-                        ranges, _left(deadline), **_READ_OPTIONS))
+                        ranges, _left(deadline), **options(ranges)))
             return
         self._idle_readers -= 1
         try:
@@ -204,9 +263,11 @@ class Calls:
         def put() -> None:
             for batch in sources:
                 # With a scope from $OBJD_SCOPE, the pages would end with the job.
-                errors = session.store.put_buffers(
-                    {call.names[index]: parts for index, parts in batch.items()}, cache=True,
-                    scope="", replace=replace, timeout=_left(deadline), return_exceptions=True)
+                puts = _writes.puts(
+                    {call.names[n]: (parts, call.labels[n]) for n, parts in batch.items()}, _encode,
+                    _left(deadline), keep=None, cache=True, scope="", ttl=None, exclusive=False,
+                    replicas=1, durable=False, replace=replace)
+                errors = session.store._write(puts, return_exceptions=True)
                 for index, error in zip(batch, errors):
                     call.outcomes[index] = error or True
                     call.stored_bytes += 0 if error else call.pages.sizes[index]

@@ -4,12 +4,14 @@ import dataclasses
 import threading
 from collections.abc import Sequence
 
+from objd._core import Pin
+
 
 @dataclasses.dataclass(slots=True)
 class _Page:
     size: int
     users: int = 0
-    data: memoryview | None = None  # None while it is fetched
+    pin: Pin | None = None  # None while it is fetched
 
 
 class Holds:
@@ -39,14 +41,14 @@ class Holds:
                 names.append(name)
             return len(names)
 
-    def settle(self, hold: object, fetched: Sequence[memoryview]) -> int:
+    def settle(self, hold: object, fetched: Sequence[Pin]) -> int:
         """Keeps the leading pages that have arrived, and returns their number."""
         with self._lock:
             names = self._names.get(hold, [])
             self._shorten(names, len(fetched))
-            for name, data in zip(names, fetched):
-                if self._pages[name].data is None:
-                    self._pages[name].data = data
+            for name, pin in zip(names, fetched):
+                if self._pages[name].pin is None:
+                    self._pages[name].pin = pin
             return len(names)
 
     def release(self, hold: object) -> None:
@@ -57,10 +59,10 @@ class Holds:
         for hold in list(self._names):
             self.release(hold)
 
-    def find(self, names: Sequence[str]) -> dict[int, memoryview]:
+    def find(self, names: Sequence[str]) -> dict[int, Pin]:
         """Returns the held pages by their index. They stay pinned with the result."""
-        return {index: page.data for index, page in enumerate(map(self._pages.get, names))
-                if page is not None and page.data is not None}
+        return {index: page.pin for index, page in enumerate(map(self._pages.get, names))
+                if page is not None and page.pin is not None}
 
     def _shorten(self, names: list[str], count: int) -> None:
         while len(names) > count:

@@ -10,7 +10,7 @@ from typing import Any
 from objd import _core, _tensors
 from objd._device._devices import Staging
 from objd._values import _buffers
-from objd.kv import _device_pages
+from objd.kv import _device_pages, _dtypes
 
 # With fewer or larger parts, a range for each costs less than one more copy of their bytes.
 _PIECES_MIN = 8
@@ -58,6 +58,7 @@ class Layout:
         places = [_place(each) for each in self._tensors]
         self._sizes = [each.nbytes // self.block_count for each in self._tensors]
         self.page_bytes: int = sum(self._sizes)
+        self._label = _dtypes.label_of(self._tensors, self._sizes)
         self._table = None if None in places else array.array(
             "q", [field for place, size in zip(places, self._sizes)
                   for field in (*(place or ()), size)]).tobytes()
@@ -68,9 +69,11 @@ class Layout:
                              "and use a namespace, for each")
         self._can_index = self._has_device and _device_pages.can_index(self._tensors)
 
-    def blocks(self, numbers: Iterable[int]) -> "Blocks":
+    def blocks(self, numbers: Iterable[Any]) -> "Blocks":
         """Returns these blocks as the `pages` of a read or a write. That call checks them."""
-        return Blocks(self, list(numbers))
+        # The elements of a tensor are views, and the engine may reuse its table of blocks.
+        return Blocks(self, [each.tolist() if _buffers.is_tensor(each) else each
+                             for each in numbers])
 
     def _copy(self, blocks: Wholes, gathers: bool) -> None:
         if self._table is not None:

@@ -206,16 +206,17 @@ class PrefixCache:
         return held
 
     def read(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
-        """Fills each page that is stored with exactly its size. A miss may leave any bytes.
+        """Fills each page that is stored with its size and dtypes. A miss may leave any bytes.
 
-        No copy stays on this node.
+        Plain bytes, as in a bytearray, agree with every dtype. No copy stays on this node.
         """
         return self._submit(self._calls.read, keys, pages)
 
     def write(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
-        """Stores the pages that the cluster lacks, or has in another size. The rest is True.
+        """Stores the pages that the cluster lacks, or has in another size or dtype.
 
-        Other nodes find a new page a moment later.
+        The rest is True. Other nodes find a new page a moment later. The pages of a generator are
+        copied one by one, since it may reuse their memory.
         """
         return self._submit(self._calls.write, keys, pages)
 
@@ -266,7 +267,9 @@ class PrefixCache:
         names: list[str] = []
         try:
             names = [f"{self._prefix}{key}" for key in keys]
-            transfer = hits._pages = transfer_of(() if pages is None else pages)
+            transfer, labels = transfer_of(() if pages is None else pages,
+                                           step == self._calls.write)
+            hits._pages = transfer
             if pages is not None and len(transfer.sizes) != len(names):
                 raise ValueError(f"there are {len(names)} keys and {len(transfer.sizes)} pages")
             self._check_open()  # first, since a forked child may have inherited a held lock
@@ -276,7 +279,7 @@ class PrefixCache:
                 if isinstance(hits, Held):
                     self._calls.holds.open(hits)
                 task = asyncio.run_coroutine_threadsafe(
-                    self._run(hits, step, Call(names, transfer, held)), self._loop)
+                    self._run(hits, step, Call(names, transfer, labels, held)), self._loop)
                 self._running.add(task)
             task.add_done_callback(self._running.discard)
         except Exception as error:

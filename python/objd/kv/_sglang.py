@@ -19,6 +19,7 @@ from objd.kv._sglang_pools import Pages, try_pool
 from objd.kv._sglang_prefixes import usable_lengths
 from objd.kv._sglang_release import Release, refusal
 from objd.kv._sglang_weights import Weights
+from objd.kv._transfers import InPlace
 
 _CACHE_OPTIONS = ("store", "socket", "timeout", "lookup_timeout")
 _OPTIONS = (*_CACHE_OPTIONS, "namespace", "weights")
@@ -207,7 +208,7 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
             return lambda: [False] * len(keys)
         pages = self._pages[pool]
         if kind == _WRITE:
-            return self._start(kind, pool, keys, pages.sources(len(keys), slots))
+            return self._start(kind, pool, keys, InPlace(pages.sources(len(keys), slots)))
         copies: list[Any] = []
         wait = self._start(kind, pool, keys, pages.targets(len(keys), slots, copies))
         return lambda: pages.settle(wait(), slots, copies)

@@ -4,6 +4,7 @@
 A read is a generator that yields ranges and takes their results, so a thread or a loop can run it.
 Each method takes the pages that it is to move by their index in the call.
 """
+import dataclasses
 import itertools
 import sys
 import threading
@@ -15,6 +16,7 @@ from objd._device._device_bytes import DeviceBytes
 from objd._device._devices import BUFFER_BYTES, Staging, Streams
 from objd._errors import NotFoundError
 from objd._values import _buffers
+from objd.kv import _dtypes
 from objd.kv._link import Session
 from objd.kv._paged import Blocks, DeviceLists, PieceLists
 
@@ -226,12 +228,38 @@ class OnDevice:
 Transfer = Direct | Staged | OnDevice
 
 
-def transfer_of(pages: Blocks | Iterable[Any]) -> Transfer:
-    """It runs in the caller's thread."""
+@dataclasses.dataclass(frozen=True, slots=True)
+class InPlace:
+    """Pages from an iterator that never reuses their memory, so that a write need not copy them."""
+
+    pages: Iterable[Any]
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.pages)
+
+
+def transfer_of(pages: Blocks | Iterable[Any], is_write: bool) -> tuple[Transfer, list[bytes]]:
+    """Also returns the label of each page. It runs in the caller's thread."""
     if isinstance(pages, Blocks):
-        return OnDevice(pages, pages.layout._devices) if pages.layout._has_device else Staged(pages)
-    parts: list[Sequence[Any]] = [list(page) if isinstance(page, (list, tuple)) else [page]
-                                  for page in pages]
+        layout = pages.layout
+        return (OnDevice(pages, layout._devices) if layout._has_device else Staged(pages),
+                [layout._label] * len(pages.numbers))
+    ndarray = getattr(sys.modules.get("numpy"), "ndarray", None)
+    # Any other iterable may fill one buffer again for each page.
+    must_copy = is_write and not (type(pages) in (list, tuple, ndarray, InPlace)
+                                  or _buffers.is_tensor(pages))
+    parts: list[Sequence[Any]] = []
+    labels = []
+    for page in pages:
+        parts.append(list(page) if isinstance(page, (list, tuple)) else [page])
+        labels.append(_dtypes.label_of(parts[-1]))
+        if must_copy:
+            parts[-1] = [part.detach().clone() if _buffers.is_tensor(part)
+                         else bytearray(_buffers.source(part)) for part in parts[-1]]
+    return _transfer_of_lists(parts), labels
+
+
+def _transfer_of_lists(parts: list[Sequence[Any]]) -> Transfer:
     lists = PieceLists.of(parts)
     if lists is not None:
         return Staged(lists)

@@ -613,6 +613,17 @@ def test_pages_follow_the_stream_and_take_few_copies(store, nodes, kind, width, 
 
 
 @pytest.mark.parametrize("kind", PAGE_KINDS)
+def test_pages_on_a_device_hit_only_with_their_dtype(store, kind):
+    def pages(dtype):
+        return pages_of(kind, cache, [torch.ones(2, 4, dtype=dtype).to(DEVICE)], [1])
+
+    with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
+        assert cache.write(["a"], pages(torch.float16)).result() == [True]
+        assert cache.read(["a"], pages(torch.bfloat16)).result() == [False]
+        assert cache.read(["a"], pages(torch.float16)).result() == [True]
+
+
+@pytest.mark.parametrize("kind", PAGE_KINDS)
 def test_pages_have_the_values_of_views_with_flags(store, kind):
     views = [name for name in FLAGGED if name != "element"]
     sources, expected = zip(*(flagged_pair(name, (4, 4)) for name in views))
