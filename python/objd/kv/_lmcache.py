@@ -5,9 +5,10 @@ import itertools
 import logging
 import os
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
+from objd.kv._lmcache_weights import Models
 from objd.kv._prefix_cache import Hits, PrefixCache
 
 # The id, whether all went well, why not, and a result for each key.
@@ -30,6 +31,7 @@ class NativeClient:
 
     def __init__(self, cache: PrefixCache) -> None:
         self._cache = cache
+        self._models = Models()
         self._ids = itertools.count(1)
         self._lock = threading.Lock()
         self._completions: list[Completion] = []
@@ -41,17 +43,17 @@ class NativeClient:
         return self._pipe[0]
 
     def submit_batch_exists(self, keys: Sequence[str]) -> int:
-        return self._track(self._cache.exists(self._names(keys)), "")
+        return self._submit("", self._cache.exists, keys)
 
     def submit_batch_get(self, keys: Sequence[str], views: Sequence[memoryview]) -> int:
         # Early versions of LMCache take all keys of a get that is `ok` for loaded.
-        return self._track(self._cache.read(self._names(keys), views), "read")
+        return self._submit("read", self._cache.read, keys, views)
 
     def submit_batch_set(self, keys: Sequence[str], views: Sequence[memoryview]) -> int:
-        return self._track(self._cache.write(self._names(keys), views), "store")
+        return self._submit("store", self._cache.write, keys, views)
 
     def submit_batch_delete(self, keys: Sequence[str]) -> int:
-        return self._track(self._cache.delete(self._names(keys)), "delete")
+        return self._submit("delete", self._cache.delete, keys)
 
     def drain_completions(self) -> list[Completion]:
         with self._lock:
@@ -67,12 +69,22 @@ class NativeClient:
             while self._pipe:
                 os.close(self._pipe.pop())
 
-    def _names(self, keys: Sequence[str]) -> Sequence[str]:
-        return keys
+    def _names(self, keys: Sequence[str]) -> list[str] | None:
+        """Returns None if the weights of a key are in doubt. A key begins with "MODEL@"."""
+        models = [key.partition("@")[0] if "@" in key else "" for key in keys]
+        prefixes = {model: self._models.prefix(model) if model else "" for model in set(models)}
+        if None in prefixes.values():
+            return None
+        return [f"{prefixes[model]}{key}" for model, key in zip(models, keys)]
 
-    def _track(self, hits: Hits, verb: str) -> int:
+    def _submit(self, verb: str, call: Callable[..., Hits], keys: Sequence[str],
+                *views: Sequence[memoryview]) -> int:
         """Returns the id of a call. With an empty `verb`, a miss does not count as a failure."""
         number = next(self._ids)
+        if (names := self._names(keys)) is None:
+            (hits := Hits()).set_result([False] * len(keys))
+        else:
+            hits = call(names, *views)
         hits.add_done_callback(functools.partial(self._complete, number, verb))
         return number
 

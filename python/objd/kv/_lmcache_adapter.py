@@ -44,11 +44,12 @@ class _LayoutClient(NativeClient):
         self._thread.layouts = layouts
 
     def touch(self, keys: Sequence[str]) -> None:
-        self._cache.touch(self._names(keys))
+        self._cache.touch(self._names(keys) or ())
 
-    def _names(self, keys: Sequence[str]) -> Sequence[str]:
+    def _names(self, keys: Sequence[str]) -> list[str] | None:
         layouts, self._thread.layouts = self._thread.layouts, None
-        return [f"{layout}/{key}" for layout, key in zip(layouts, keys, strict=True)]
+        names = super()._names(keys)
+        return names and [f"{layout}/{name}" for layout, name in zip(layouts, names, strict=True)]
 
 
 class LMCacheAdapter(native_connector_l2_adapter.NativeConnectorL2Adapter):

@@ -37,7 +37,7 @@ def write_llama(folder, seed):
             weights[f"{layer}.{name}_proj"] = draw(0, 0.15, (128, 128))
         for name in "input", "post_attention":
             weights[f"{layer}.{name}_layernorm"] = np.ones(128)
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     safetensors.numpy.save_file({f"{name}.weight": each.astype("f4")
                                  for name, each in weights.items()}, folder / "model.safetensors")
     (folder / "config.json").write_text(json.dumps(dict(

@@ -15,7 +15,7 @@ from lmcache.v1.distributed import api, config, storage_manager
 import support
 from cache_guide import (  # noqa: F401
     LMCACHE_ADAPTER, PATIENT, fill_twice, nodes, small_nodes, wait_for_reports)
-from cache_servers import LMCacheServer
+from cache_servers import LMCacheServer, write_llama
 
 CHUNK = 256 << 10
 NATIVE = {"type": "native_plugin", "class_name": "LMCacheConnector"}
@@ -31,8 +31,8 @@ def layout(dtype=torch.bfloat16, shape=(2, CHUNK // 4)):
     return api.MemoryLayoutDesc([torch.Size(shape)], [dtype])
 
 
-def new_keys(count=4):
-    return [api.ObjectKey(hashlib.sha256(uuid.uuid4().bytes).digest(), "org/model", 0)
+def new_keys(count=4, model="org/model"):
+    return [api.ObjectKey(hashlib.sha256(uuid.uuid4().bytes).digest(), model, 0)
             for _ in range(count)]
 
 
@@ -97,6 +97,20 @@ def test_a_server_finds_the_chunks_of_another_node(nodes):  # noqa: F811
 def test_chunks_of_one_size_and_another_layout_miss(nodes, start, other):  # noqa: F811
     start(nodes[0]).store(keys := new_keys(), nodes[1])
     assert start(nodes[1]).load(keys) == 4 and start(nodes[1]).load(keys, other) == 0
+
+
+@pytest.mark.parametrize("kind", [{}, NATIVE], ids=["plugin", "native_plugin"])
+def test_new_files_under_an_old_path_miss(nodes, start, tmp_path, kind, caplog):  # noqa: F811
+    keys, writer = new_keys(model=write_llama(tmp_path, 1)), start(nodes[0], **kind)
+    writer.store(keys, nodes[1])
+    write_llama(tmp_path, 2)
+    assert start(nodes[1], **kind).load(keys) == 0
+    write_llama(tmp_path, 1)
+    assert (reader := start(nodes[1], **kind)).load(keys[:2]) == 2
+    write_llama(tmp_path, 2)  # the reader's engine may now start again
+    support.wait_until(lambda: not reader.load(new_keys(1, str(tmp_path)))
+                       and "files have changed" in caplog.text)
+    assert reader.load(keys[2:]) == 0
 
 
 def test_a_store_after_the_engine_has_changed_its_dtype_has_the_new_one(nodes, start):  # noqa: F811

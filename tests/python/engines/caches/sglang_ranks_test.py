@@ -4,24 +4,30 @@
 A test of a miss also has a rank that hits, so that the pages are known to be there.
 """
 import concurrent.futures
+import contextlib
 import functools
 import threading
 import time
+import types
 import uuid
 
 import pytest
 import sglang
 import torch
+from sglang.srt.lora.lora_registry import LoRARef
 from sglang.srt.mem_cache import hicache_storage
 from sglang.srt.mem_cache.hicache_storage import PoolHitPolicy, PoolTransfer
 from sglang.srt.mem_cache.memory_pool_host import LogicalHostPool
 from sglang.srt.mem_cache.pool_host.base import HostKVCache
+from sglang.srt.model_executor.model_runner_components.weight_updater import WeightUpdater
 from sglang.srt.observability.metrics_collector import StorageMetrics
 from sglang.srt.runtime_context import get_context, get_model
 
 import objd
 import support
 from cache_guide import fill_twice, nodes, small_nodes, tokens, wait_for_reports  # noqa: F401
+from cache_servers import write_llama
+from objd.kv import _sglang_loads
 from sglang_ranks import PAGE, Rank, attention, dsa, latent, launch, mamba, mha, mla, mxfp8, paged
 
 LAYOUTS = "page_first", "page_first_direct", "layer_first", "page_head"
@@ -40,6 +46,7 @@ def start():
         return ranks[-1]
 
     launch()
+    _sglang_loads.of_process.cache_clear()  # each test stands for a new process
     ranks = []
     yield start_rank
     with concurrent.futures.ThreadPoolExecutor(8) as threads:  # SGLang takes a second for each
@@ -125,13 +132,63 @@ def test_a_link_that_leads_to_other_files_misses(nodes, start, tmp_path):  # noq
         (tmp_path / target).mkdir(exist_ok=True)
         link.symlink_to(target)
         launch(model_path=str(link))
-        rank = start(nodes[0])
-        found = len(rank.look_up(prompt).hash_value)
-        rank.save(prompt)
-        return found
+        return hits_of(start(nodes[0]), prompt)
 
     prompt = new_prompt()
     assert [hits_through(target) for target in ("one", "one", "two")] == [0, PAGES, 0]
+
+
+def hits_of(rank, prompt):
+    """Returns the number of pages that the rank finds, and saves all."""
+    found = len(rank.look_up(prompt).hash_value)
+    rank.save(prompt)
+    return found
+
+
+@pytest.mark.parametrize("name", ["model_path", "speculative_draft_model_path", "lora_paths"])
+def test_new_files_under_an_old_path_miss(nodes, start, tmp_path, name):  # noqa: F811
+    def hits_with(seed, **extra):
+        path = write_llama(tmp_path, seed)
+        launch(**{name: [LoRARef("id", "name", path)] if name == "lora_paths" else path})
+        return hits_of(start(nodes[0], mha, {"draft": attention}, **extra), prompt)
+
+    prompt = new_prompt()
+    assert [hits_with(seed) for seed in (1, 1, 2)] == [0, PAGES, 0]
+    assert [hits_with(seed, weights="mine") for seed in (1, 2)] \
+        == [0, PAGES * (name == "model_path")]
+
+
+def test_a_new_commit_of_a_model_of_the_hub_misses(nodes, start, tmp_path):  # noqa: F811
+    def hits_with(commit):
+        for name in f"snapshots/{commit}/config.json", "refs/main":
+            (file := tmp_path / "models--org--model" / name).parent.mkdir(0o700, True, True)
+            file.write_text(commit)
+        return hits_of(start(nodes[0]), prompt)
+
+    launch(model_path="org/model", download_dir=str(tmp_path))
+    prompt = new_prompt()
+    assert [hits_with(digit * 40) for digit in "112"] == [0, PAGES, 0]
+
+
+@pytest.mark.parametrize("options", [{"model_path": "s3://bucket/model"},
+                                     {"load_format": "remote_instance"}])
+def test_weights_without_files_need_a_name(nodes, start, options):  # noqa: F811
+    launch(**options)
+    with pytest.raises(ValueError, match='objd.*Add "weights"'):
+        start(nodes[0])
+    rank, prompt = start(nodes[0], weights="mine"), new_prompt()
+    assert [hits_of(rank, prompt) for _ in range(2)] == [0, PAGES]
+
+
+def test_weights_that_are_updated_in_memory_need_a_new_version(nodes, start):  # noqa: F811
+    launch(weight_version="before")
+    rank, prompt = start(nodes[0]), new_prompt()
+    assert [hits_of(rank, prompt) for _ in range(2)] == [0, PAGES]
+    WeightUpdater.begin_weight_update(types.SimpleNamespace(
+        weight_scope=contextlib.nullcontext, get_model=torch.nn.Module, device="cpu"))
+    assert hits_of(rank, prompt) == hits_of(start(nodes[0]), prompt) == 0
+    launch(weight_version="after")
+    assert [hits_of(start(nodes[0]), prompt) for _ in range(2)] == [0, PAGES]
 
 
 def test_the_option_weights_lets_two_folders_share(nodes, start):  # noqa: F811
@@ -288,6 +345,7 @@ def without_state_dtype():
     ({"device": mxfp8, "interface_v1": 0}, '"interface_v1": 1'),
     ({"device": variant(mha, v_head_dim=64), "interface_v1": 0}, '"interface_v1": 1'),
     ({"timeout": 0}, "extra configuration"), ({"weights": 7}, "a string"),
+    ({"name_space": "a"}, "no option 'name_space', but 'namespace'"),
     ({"more": {"mamba": without_state_dtype}}, "temporal_dtype.*newer objd")])
 def test_a_set_up_that_cannot_work_is_refused(nodes, start, options, remedy):  # noqa: F811
     with pytest.raises(ValueError, match=f"objd.*{remedy}"):

@@ -5,6 +5,7 @@ Each answer is compared with the third server's. The reused tokens are counted t
 always right.
 """
 import json
+import pathlib
 import re
 import time
 import types
@@ -97,3 +98,15 @@ def test_new_weights_use_no_old_page_and_share_again_after_the_steps_of_the_guid
             send(server, *step)
     assert publish(site, prompt) == right
     assert site.second.answer(prompt) == (right, 320)
+
+    # The second server keeps its weights while the first loads new files under the same path.
+    write_llama(pathlib.Path(site.tuned), 3)
+    for server in site.first, site.plain:
+        send(server, *update)
+    for server in site.first, site.second:
+        server.flush()
+        for step in attach:
+            send(server, *step)
+    newest = publish(site, prompt)
+    assert newest != right and site.first.answer(prompt) == (newest, 320)
+    assert site.second.answer(prompt) == (right, 0)
