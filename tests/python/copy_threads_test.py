@@ -119,9 +119,9 @@ def get_into_buffer(store, _):
 
 @case
 def get_into_array_in_fortran_order(store, _):
-    store.put("a", ARRAY.reshape(180, PIECE).T)
+    store.put("a", [ARRAY.reshape(180, PIECE).T])  # alone, it would be stored row-major
     target = np.zeros((PIECE, 180), "u1", order="F")
-    return lambda: store.get_into("a", target), lambda: target.tobytes("F")
+    return lambda: store.get_into("a", [target]), lambda: target.tobytes("F")
 
 
 @case
