@@ -22,8 +22,6 @@ namespace obj::replication {
 using directory::NodeId;
 
 inline constexpr size_t kDomainBytesMax = 63;
-// A batch that has reached this size must be sent. No message takes 512 bytes.
-inline constexpr size_t kBatchBytes = directory::kTopicMessageBytesMax - 512;
 // Of the sentence in which a node says why it has failed.
 inline constexpr size_t kWhyBytesMax = 300;
 // A release order is void after this time, because the other copies may have gone meanwhile.

@@ -41,11 +41,18 @@ inline constexpr bool needs_leader(Topic topic) {
 // The greatest size of one message of a topic.
 inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;
 
-// Gathers small messages of one topic for one receiver.
+// Gathers small messages of one topic for one receiver. Nothing else joins messages, since one with
+// a name can take more than a kilobyte.
 template <class Variant>
 class TopicBatch {
  public:
-  // REQUIRES: the message alone takes at most kTopicMessageBytesMax.
+  TopicBatch() = default;
+  // Each part begins with the messages of `head`. It is a part even if nothing is added.
+  explicit TopicBatch(ByteWriter head) : head_bytes_(head.size()) {
+    parts_.push_back(std::move(head));
+  }
+
+  // REQUIRES: the message and the head take at most kTopicMessageBytesMax.
   void add(const Variant& message) {
     scratch_.clear();
     write_message(scratch_, message);
@@ -55,14 +62,19 @@ class TopicBatch {
   void add_encoded(std::span<const std::byte> messages) {
     if (parts_.empty() || parts_.back().size() + messages.size() > kTopicMessageBytesMax) {
       parts_.emplace_back();
+      if (head_bytes_ > 0) parts_.back().raw(parts_.front().bytes().first(head_bytes_));
     }
     parts_.back().raw(messages);
   }
   bool empty() const { return parts_.empty(); }
   // Each part fits into one message of the topic.
-  std::vector<ByteWriter> take() { return std::exchange(parts_, {}); }
+  std::vector<ByteWriter> take() {
+    head_bytes_ = 0;
+    return std::exchange(parts_, {});
+  }
 
  private:
+  size_t head_bytes_ = 0;
   ByteWriter scratch_;
   std::vector<ByteWriter> parts_;
 };

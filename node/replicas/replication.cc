@@ -298,16 +298,14 @@ void Replication::add_state_to_bundle() {
   told_ = state();
   told_.stamp_ns = timer_.now_ns();
   told_vacancy_ = has_vacancy();
-  auto next = outbox_.begin();
-  do {
-    ByteWriter batch;
-    write_message(batch, replication::ToDirectory(told_));
-    if (told_vacancy_) write_message(batch, replication::ToDirectory(host_.vacancy()));
-    for (; next != outbox_.end() && batch.size() < replication::kBatchBytes; ++next) {
-      write_message(batch, *next);
-    }
-    directory_.send_to_leader(directory::Topic::kReplicas, batch.bytes());
-  } while (next != outbox_.end());
+  ByteWriter head;
+  write_message(head, replication::ToDirectory(told_));
+  if (told_vacancy_) write_message(head, replication::ToDirectory(host_.vacancy()));
+  directory::TopicBatch<replication::ToDirectory> batch(std::move(head));
+  for (const replication::ToDirectory& message : outbox_) batch.add(message);
+  for (const ByteWriter& part : batch.take()) {
+    directory_.send_to_leader(directory::Topic::kReplicas, part.bytes());
+  }
   outbox_.clear();
 }
 

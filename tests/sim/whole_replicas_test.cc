@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/long_names.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_replicas_test {
@@ -779,6 +780,21 @@ TEST_F(Drain, after_a_cancel_the_node_takes_puts_and_the_surplus_goes) {
   EXPECT_EQ(outcome(1, tag), Outcome::kCancelled);
   EXPECT_EQ(put(1, 2, kept(3)), Outcome::kOk);
   EXPECT_TRUE(settles_at(1, 2));
+}
+
+// The lengths differ, so that the orders end at different places of the directory's messages.
+TEST(LongNames, a_burst_of_replicated_puts_succeeds) {
+  for (const Attributes& kind :
+       {Attributes{}, Attributes{.is_exclusive = true}, Attributes{.is_replacing = true}}) {
+    for (const size_t name_bytes : {size_t{500}, size_t{700}, size_t{900}, kNameBytesMax}) {
+      Site site;
+      site.start(2, {.arena_bytes = 1 << 20, .slots = 2048});
+      for (const NamedPut& put : begin_long_puts(site.node(1), kind, 300, name_bytes)) {
+        ASSERT_EQ(site.outcome(1, put.tag), Outcome::kOk) << name_bytes;
+        ASSERT_TRUE(site.node(2).holds(put.id));
+      }
+    }
+  }
 }
 
 }  // namespace

@@ -66,10 +66,9 @@ void ReplicationService::step(uint64_t now_ns) {
     reconciler_.set_disagreements(count->ids, std::move(count->examples));
   }
   reconciler_.step(now_ns, [&] { return options.work_clock_ns() >= until_ns; });
-  for (const auto& [node, batch] : batches_) {
-    if (batch.size() > 0) channel_.send(node, Topic::kReplicas, batch.bytes());
+  for (auto& [node, batch] : std::exchange(batches_, {})) {
+    for (const ByteWriter& part : batch.take()) channel_.send(node, Topic::kReplicas, part.bytes());
   }
-  batches_.clear();
 }
 
 void ReplicationService::on_copy_changed(const LocationChange& change, ChangeCause cause) {
@@ -141,12 +140,7 @@ bool ReplicationService::is_lost(NodeId node) const {
 }
 
 void ReplicationService::send(NodeId node, const replication::ToNode& message) {
-  if (staging_.divert(node, message)) return;
-  ByteWriter& batch = batches_[node];
-  write_message(batch, message);
-  if (batch.size() < replication::kBatchBytes) return;
-  channel_.send(node, Topic::kReplicas, batch.bytes());
-  batch.clear();
+  if (!staging_.divert(node, message)) batches_[node].add(message);
 }
 
 }  // namespace obj::directory

@@ -11,12 +11,12 @@
 #include <span>
 #include <utility>
 
-#include "base/byte_codec.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/replicas/disagreements.hh"
 #include "directory/server/replicas/reconciler.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
+#include "directory/topic.hh"
 
 namespace obj::directory {
 
@@ -70,7 +70,7 @@ class ReplicationService : public DirectoryService,
   std::pair<NodeId, uint64_t> last_stop_{};  // the last member that began to stop, and when
   bool do_several_stop_ = false;             // another one had begun just before it
   std::optional<bool> expects_nodes_;        // in this step
-  std::map<NodeId, ByteWriter> batches_;     // sent at the end of the step
+  std::map<NodeId, TopicBatch<replication::ToNode>> batches_;  // sent at the end of the step
 };
 
 }  // namespace obj::directory
