@@ -82,6 +82,10 @@ class Batch {
   bool has_advanced = false;  // an operation made a step since the request's time was renewed
   bool is_given_up = false;
   uint64_t blocked_since_ns = kForeverNs;  // with nothing in flight
+  // Of the changes that have failed for want of other nodes since the last feed: the earliest
+  // start, and the status of that change.
+  uint64_t wanting_since_ns = kForeverNs;
+  Status want = OBJ_OK;
 
  private:
   const uint64_t deadline_ns_;

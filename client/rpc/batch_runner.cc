@@ -12,6 +12,27 @@ namespace {
 constexpr uint64_t kFeedAgainNs = 1'000'000;
 // Even a call without time waits so long for a tag or a lane.
 constexpr uint64_t kBlockedLeastNs = 100'000'000;
+// A change that fails sooner was refused for a fault of its own, and fails alone. One that needs
+// other nodes waits some seconds for them, whatever its timeout.
+constexpr uint64_t kWaitedNs = 1'000'000'000;
+
+// The status of a change that other nodes may have kept waiting; else OBJ_OK.
+Status want_of(const Operation& operation) {
+  if (operation.succeeded() || !operation.order().is_change()) return OBJ_OK;
+  switch (operation.outcome()) {
+    case session::Outcome::kUnavailable: return OBJ_EUNAVAILABLE;
+    case session::Outcome::kTimeout: return OBJ_ETIMEOUT;
+    case session::Outcome::kOutOfMemory: return OBJ_ENOMEM;
+    default: return OBJ_OK;
+  }
+}
+
+// Each further wave of entries would wait as long again, so the time would grow with the batch.
+void stop_if_late(Batch& batch, uint64_t now_ns) {
+  const uint64_t since_ns = std::exchange(batch.wanting_since_ns, kForeverNs);
+  if (since_ns == kForeverNs || now_ns < batch.deadline_ns()) return;
+  if (now_ns >= since_ns + kWaitedNs) batch.stop(batch.want);
+}
 
 }  // namespace
 
@@ -36,6 +57,7 @@ Result<void> BatchRunner::feed_all(uint64_t now_ns) {
 Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
   if (std::exchange(batch.has_advanced, false)) batch.request->renew(now_ns, grace_ns_);
   due_ns_ = std::min(due_ns_, batch.request->gives_up_ns);
+  stop_if_late(batch, now_ns);
   if (batch.is_given_up || !batch.has_more()) return {};
   OBJ_TRY(const uint32_t spare, exchange_.admissible());
   if (spare == 0 && exchange_.free_tags() > 0) due_ns_ = std::min(due_ns_, now_ns + kFeedAgainNs);
@@ -85,6 +107,7 @@ Result<void> BatchRunner::start_operations(Batch& batch, uint32_t tags, uint64_t
     Operation& operation = *slab_.make(order);
     operation.batch = &batch;
     operation.entry = *entry;
+    operation.started_ns = now_ns;
     batch.in_flight++;
     exchange_.admit(operation, order.fits_staging());
     const bool is_staged = operation.staging_block() != Operation::kNone;
@@ -101,6 +124,11 @@ void BatchRunner::on_end(Operation& operation) {
   Batch& batch = *std::exchange(operation.batch, nullptr);
   batch.in_flight--;
   batch.has_advanced = true;
+  const Status want = want_of(operation);
+  if (want != OBJ_OK && operation.started_ns < batch.wanting_since_ns) {
+    batch.wanting_since_ns = operation.started_ns;
+    batch.want = want;
+  }
   batch.on_end(operation.entry, operation);
   slab_.recycle(operation);
 }

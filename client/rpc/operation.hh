@@ -201,6 +201,7 @@ class Operation {
   std::unique_ptr<char[]> detail;     // the daemon's sentence on a failure, NUL-terminated
   Batch* batch = nullptr;             // the one that started it
   size_t entry = 0;                   // its number there
+  uint64_t started_ns = 0;            // by that batch
   uint64_t gives_up_ns = kForeverNs;  // of a batch, and of a watched request: see renew()
   bool is_watched = false;            // obj_collect() reports its end
   struct Watch {

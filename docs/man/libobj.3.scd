@@ -397,6 +397,10 @@ A batch may be larger than _requests_max_ and than the arena. It uses at most th
 Its unsealed objects take at most an eighth of the arena, and a larger object goes alone, so objd can spill or evict the
 earlier entries for the later ones. _timeout_ms_ covers the whole batch; entries that start after it do not wait for room.
 
+An entry that needs other nodes waits a few seconds for them, whatever the timeout. If it waits in vain and the timeout has
+passed, the batch starts no further entry. The entries that it has not started get the same status, and have had no effect.
+A batch of deletes has no timeout, so it stops at the first such failure.
+
 In a cluster, the deletes that are in flight share their messages to the directory and their wait for the other nodes.
 
 If an asynchronous batch, lookup or read of ranges makes no step for 10 s after its timeout, its open entries get

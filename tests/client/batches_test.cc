@@ -303,6 +303,42 @@ TEST(Batches, may_take_longer_than_the_grace_while_the_daemon_answers) {
   EXPECT_EQ(obj_delete_many(client.get(), ids.data(), ids.size(), statuses.data()), OBJ_OK);
 }
 
+// Fails each request for want of other nodes, and takes `first_wait` for the first one.
+void lack_other_nodes(FakeDaemon& daemon, std::chrono::milliseconds first_wait) {
+  daemon.answer = [first_wait](const session::Request& request) mutable {
+    std::this_thread::sleep_for(std::exchange(first_wait, {}));
+    session::Completion failed{};
+    failed.tag = request.tag;
+    failed.outcome = session::Outcome::kUnavailable;
+    return std::optional(failed);
+  };
+}
+
+TEST(Batches, start_nothing_after_their_deadline_once_an_entry_has_waited_in_vain) {
+  for (const int32_t timeout_ms : {0, 100, kLongMs}) {
+    FakeDaemon daemon(kSizes);
+    lack_other_nodes(daemon, std::chrono::milliseconds(1100));
+    const ClientHandle client = open_impatient(daemon.path(), kLongMs);
+    Entries batch;
+    for (int i = 0; i < 200; i++) batch.add(std::to_string(i), {"x"});
+    EXPECT_EQ(batch.put(client, timeout_ms), OBJ_EUNAVAILABLE);
+    EXPECT_THAT(batch.statuses, Each(OBJ_EUNAVAILABLE));
+    EXPECT_EQ(daemon.seen(RequestOp::kPutInline) == 200, timeout_ms == kLongMs) << timeout_ms;
+  }
+}
+
+TEST(Batches, of_deletes_stop_once_an_entry_has_waited_in_vain) {
+  FakeDaemon daemon(kSizes);
+  lack_other_nodes(daemon, std::chrono::milliseconds(1100));
+  const ClientHandle client = open_impatient(daemon.path(), kLongMs);
+  const std::vector<obj_id> ids(200);
+  std::vector<int> statuses(ids.size());
+  EXPECT_EQ(obj_delete_many(client.get(), ids.data(), ids.size(), statuses.data()),
+            OBJ_EUNAVAILABLE);
+  EXPECT_THAT(statuses, Each(OBJ_EUNAVAILABLE));
+  EXPECT_LE(daemon.seen(RequestOp::kDelete), kSizes.requests_max);
+}
+
 // With 4 other gets, no tag is free for the end of the call until the daemon answers again.
 TEST(Batches, a_long_get_that_gives_up_still_ends_its_call) {
   for (const size_t others : {0u, 4u}) {
