@@ -63,8 +63,7 @@ These options may come before or after the command.
 	node finds it, as replacing, exclusive and replicated puts always do. It fails if lookups find another put
 	of the id instead, unless it has *--cache*.
 
-	A name of up to 1024 bytes is stored with the object. With a longer one, objctl warns and stores the object
-	without its name.
+	The name is stored with the object. objctl refuses a name of more than 1024 bytes.
 
 	By default, a node without storage drops the least recently used objects when it needs room. With *--keep*,
 	the object is never dropped, though it may be spilled or moved. When there is no room anywhere, a put waits and

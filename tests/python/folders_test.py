@@ -343,6 +343,12 @@ def test_a_removal_that_misses_its_folder_says_so(cluster, words):
     assert not names(node) and call(node, "rm", *words).returncode == 0
 
 
+def test_a_put_prints_no_control_character_of_a_name(cluster):
+    [node] = add(cluster, "16M")
+    assert put(node, SMALL, "a\x1b[2J\nb").stdout == "$'name:a\\x1b[2J\\nb/'\n"
+    assert put(node, SMALL, "it's plain").stdout == "name:it's plain/\n"
+
+
 def test_a_removal_without_a_slash_marks_its_folder(cluster):
     [node] = add(cluster, "16M")
     put(node, SMALL, "m")

@@ -98,17 +98,17 @@ TEST_F(Commands, put_passes_its_options_on) {
   EXPECT_GE(stored.timeout_ms, 30'000);
 }
 
-TEST_F(Commands, put_stores_the_name_if_it_fits_and_else_warns) {
+TEST_F(Commands, put_stores_the_name_and_refuses_one_that_does_not_fit) {
   write_file(path("in"), "bytes");
-  for (const size_t length : {size_t{1024}, size_t{1025}}) {
-    const std::string name(length, 'n');
-    const Ran ran = run({"put", path("in"), "--cache", "--name", name});
-    ASSERT_EQ(ran.exit_code, 0);
-    EXPECT_EQ(ran.error.empty(), length == 1024) << ran.error;
-    const auto stored = fake_libobj::object(fake_libobj::id_of(name.c_str()));
-    EXPECT_EQ(stored.flags, OBJ_PUT_CACHE);
-    EXPECT_EQ(stored.name, length == 1024 ? name : "");
-  }
+  const std::string name(1024, 'n');
+  const Ran refused = run({"put", path("in"), "--name", name + "n"});
+  EXPECT_EQ(refused.exit_code, 2);
+  EXPECT_TRUE(refused.error.contains("at most 1024 bytes")) << refused.error;
+  EXPECT_TRUE(store().objects.empty());
+  ASSERT_EQ(run({"put", path("in"), "--cache", "--name", name}).exit_code, 0);
+  const auto stored = fake_libobj::object(fake_libobj::id_of(name.c_str()));
+  EXPECT_EQ(stored.flags, OBJ_PUT_CACHE);
+  EXPECT_EQ(stored.name, name);
 }
 
 TEST_F(Commands, put_without_an_id_makes_one) {

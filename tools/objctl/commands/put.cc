@@ -61,9 +61,6 @@ Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
   OBJ_TRY(Input input, Input::open(options.file));
   OBJ_TRY(const std::string metadata, metadata_of(options));
   const ObjectName object = options.object.value_or(random_object());
-  if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
-    std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
-  }
   OBJ_TRY(Session opened, Session::open(global, Session::Access::kWrite));
   ObjectWriter writer(std::move(opened), global);
   const Session& session = writer.session();
@@ -89,8 +86,8 @@ Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
 }
 
 Problem finish_put(PutOptions& options) {
-  const std::string_view name = options.object ? name_in(*options.object) : "";
-  if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
+  options.name = options.object ? name_in(*options.object) : "";
+  if (options.name.size() > OBJ_NAME_BYTES_MAX) return "a name has at most 1024 bytes: shorten it";
   options.replace = options.replace || options.removes_others;
   return check_put_options(options);
 }

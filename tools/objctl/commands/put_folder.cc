@@ -9,6 +9,7 @@
 #include "tools/objctl/io/folder_marks.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/local_folder.hh"
+#include "tools/objctl/term/printable.hh"
 
 namespace objctl {
 namespace {
@@ -188,6 +189,12 @@ class FolderPut {
   WrittenFiles written_;
 };
 
+// Scripts pass it to other commands, so it is quoted only if it could steer a terminal.
+std::string printed_name(const std::string& prefix) {
+  const std::string name = "name:" + prefix;
+  return printable(name) == name ? name : quoted_name(name);
+}
+
 }  // namespace
 
 Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global) {
@@ -212,7 +219,7 @@ Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global) 
                                         {"data_bytes", local.size_bytes},
                                         {"other_files", put.other_count()},
                                         {"seconds", took.count()}})
-                           : "name:" + prefix + "\n"));
+                           : printed_name(prefix) + "\n"));
   return kExitOk;
 }
 
