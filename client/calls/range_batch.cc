@@ -26,7 +26,8 @@ bool has_no_copy(RangeVerdict verdict) {
 }
 
 bool is_cut_short(RangeVerdict verdict) {
-  return verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
+  return verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory ||
+         verdict == RangeVerdict::kBusy;
 }
 
 int status_of(RangeVerdict verdict, bool is_final) {

@@ -87,6 +87,9 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kMoved: return "it is not where the directory reports it, on " + holder;
     case kUnreachable:
     case kStalled: return "its holder, " + holder + ", does not answer";
+    case kBusy:
+      return "this node or its holder, " + holder +
+             ", has as many connections as its limit of open files allows; raise that limit";
     case kHolderDied: return "its last holder, " + holder + ", has died or stopped";
     case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
     case kDamaged: return "its record in storage is damaged, as read by " + holder;

@@ -55,6 +55,7 @@ enum class RangeVerdict : uint32_t {
   kSilent = 15,      // its last holder is silent; kMissing without kFeatureSilentRanges
   kBadBuffer = 16,   // its registered buffer is unknown, too small or has shrunk
   kReplaced = 17,    // the bytes are those of a replaced put, which only `origin` names
+  kBusy = 18,        // this node or its holder has no room for another connection
 };
 
 constexpr bool names_put(RangeVerdict verdict) {

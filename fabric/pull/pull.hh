@@ -122,6 +122,7 @@ class Pull {
   void park(uint64_t now_ns, Actions& out);
   // Cancels the posted reads and checks.
   void cancel_all_parts(Actions& out);
+  const PullFailure& last_cause() const { return last_cause_; }
   // Fails with the last cause. REQUIRES: Waiting or Reading.
   void give_up(Actions& out) { fail(last_cause_, out); }
   // Its put was replaced. It posts no further read until turn_to_keepers().

@@ -230,6 +230,11 @@ class PullManager final : private PullListener {
   bool is_single_read(const WantedObject& object) const {
     return runner_.is_single_read(object.pull);
   }
+  // What last went wrong in the object's pull, or null. Valid until the driver's next other call.
+  const PullFailure* last_cause(const ObjectId& id) const {
+    const WantedObject* const object = objects_.find(id);
+    return object != nullptr ? runner_.last_cause(object->pull) : nullptr;
+  }
   // REQUIRES: it has a pull.
   const ObjectShape& pulled_shape(const WantedObject& object) const {
     return runner_.shape(object.pull);

@@ -171,6 +171,11 @@ class PullRunner {
   ReadScheduler& scheduler() { return scheduler_; }
   FailedPaths& failed_paths() { return failed_paths_; }
   bool has(PullKey key) const { return running_.find(key) != nullptr; }
+  // Null if nothing can have gone wrong so far. The key may be stale.
+  const PullFailure* last_cause(PullKey key) const {
+    const RunningPull* const found = running_.find(key);
+    return found != nullptr && found->pull != nullptr ? &found->pull->last_cause() : nullptr;
+  }
   // Its only read is posted, and nothing has gone wrong so far. The key may be stale.
   bool is_single_read(PullKey key) const {
     const RunningPull* const found = running_.find(key);

@@ -232,15 +232,16 @@ void ReadAsker::on_peer_down(PeerId peer, const Error& why) {
 }
 
 void ReadAsker::go_down(Link& link, const Error& why) {
+  // A dial that finds no room says nothing against the owner: idle connections will give way.
+  const bool lacks_room = why.code == ErrorCode::kLimit && link.state != Link::State::kUp;
   link.state = Link::State::kDown;
   link.retry_at_ns = has_given_way(why) ? 0 : monotonic_ns() + link.backoff.next(jitter_);
   link.unsent.clear();
   link.asked = 0;
   link.hurried.clear();
   // What the owner answered wrongly is its own error; to the poster the connection broke.
-  const bool is_stale = why.code == ErrorCode::kStale;
-  const Error told{is_stale ? ErrorCode::kStale : ErrorCode::kDisconnected, why.system_errno,
-                   why.where};
+  const bool keeps_code = lacks_room || why.code == ErrorCode::kStale;
+  const Error told{keeps_code ? why.code : ErrorCode::kDisconnected, why.system_errno, why.where};
   for (const auto& [number, read] : link.pending.take_all()) {
     places_.erase(read.cookie);
     if (read.state == PendingRead::State::kReceiving) {

@@ -260,9 +260,9 @@ Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
   // it beyond peers_max.
   const bool is_limited = service != Service::kDirectory;
   if (is_limited && connections_.size() >= options_.peers_max) {
-    return std::unexpected(
-        Error{ErrorCode::kLimit, 0,
-              "dial: as many connections as the limit of open files allows, or 10,000"});
+    return std::unexpected(Error{
+        ErrorCode::kLimit, 0,
+        "dial: this node has as many connections as its limit of open files allows, or 10,000"});
   }
   OBJ_TRY(const ucx::SocketAddress where, names_.find(address));
   if (listener_ != nullptr && where.is_ipv6() != listener_->is_ipv6()) {

@@ -8,6 +8,7 @@
 #include "base/log.hh"
 #include "base/parse.hh"
 #include "node/get/loss_watch.hh"
+#include "node/get/pull_driver.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -62,6 +63,10 @@ Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
 Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
   if (std::string why = parts_.cluster->losses.explain(id); !why.empty()) {
     return {Outcome::kTimeout, std::move(why)};
+  }
+  const PullFailure* const cause = parts_.cluster->driver.pulls().last_cause(id);
+  if (cause != nullptr && cause->error.code == ErrorCode::kLimit) {
+    return {Outcome::kTimeout, "another node holds it, and could not be read: " + to_text(*cause)};
   }
   switch (parts_.cluster->losses.availability(id)) {
     case Availability::kNowhere: return here(id);

@@ -103,7 +103,7 @@ RangeTask::Next RangeTask::fail(ReadFault fault) {
     case ReadFault::kDamaged: note_failure(RangeVerdict::kDamaged); break;
     case ReadFault::kMoved: note_failure(RangeVerdict::kMoved); break;
     case ReadFault::kUnreachable: note_failure(RangeVerdict::kUnreachable); break;
-    case ReadFault::kBusy: note_failure(RangeVerdict::kLate); break;
+    case ReadFault::kBusy: note_failure(RangeVerdict::kBusy); break;
     case ReadFault::kNoAnswer:
       note_failure(source().is_record() ? RangeVerdict::kUnreadable : RangeVerdict::kStalled);
   }
@@ -146,6 +146,7 @@ session::RangeFailure after_attempt(session::RangeFailure failure,
   using enum session::RangeVerdict;
   const session::RangeVerdict before = failure.verdict;
   const session::RangeVerdict verdict = attempt.verdict;
+  if (before == kBusy && verdict == kLate) return failure;
   const bool was_cut_off = (is_read_fault(before) && before != kMoved) || before == kHolderDied;
   if (was_cut_off && (verdict == kNotReady || verdict == kNoDirectory)) return failure;
   if (verdict != before) failure.verdict_since_ns = now_ns;

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Idle connections between real daemons fall silent, and give way to new ones."""
+import concurrent.futures
+import functools
 import re
 import subprocess
 import time
@@ -47,3 +49,19 @@ def test_a_node_with_few_places_serves_group_after_group():
             for other in group:
                 exchange(store, other, f"{turn}/{other.socket}")
         assert not re.search("peer_rejected|verbs_path_down|transport_downgrade", hub.log())
+
+
+def test_reads_wait_for_a_place():
+    """The exchanges take 64 places, and the hub has 40."""
+    value = bytes(range(256)) * 300
+    with support.Cluster(**SETTINGS) as cluster:
+        cluster.add_directory()
+        hub = cluster.add(on=("prlimit", "--nofile=160")).store
+        reads = []
+        for other in [cluster.add().store for _ in range(16)]:
+            for writer, reader in (hub, other), (other, hub):
+                for call in reader.get, reader.read:
+                    writer.put(key := str(len(reads)), value, visible=True)
+                    reads.append(functools.partial(call, writer.ticket(key), 4 * DEADLINE))
+        with concurrent.futures.ThreadPoolExecutor(len(reads)) as threads:
+            assert list(threads.map(lambda read: read(), reads)) == [value] * len(reads)

@@ -522,6 +522,19 @@ TEST(Pull, fails_when_sources_answer_with_errors_for_too_long) {
   EXPECT_EQ(driven.pull.take_failure()->error.code, ErrorCode::kSystem);
 }
 
+TEST(Pull, goes_on_while_no_connection_has_room) {
+  Driven driven(100);
+  driven.start({source_at(3, 100)});
+  const uint64_t until_ns = driven.now_ns + 20'000 * kMs;
+  while (!driven.pull.ended() && driven.now_ns < until_ns) {
+    if (driven.can_read(0)) driven.read_failed(driven.read(0).part, {ErrorCode::kLimit, 0, "dial"});
+    driven.tick_at(driven.pull.next_deadline_ns());
+  }
+  ASSERT_TRUE(driven.can_read(0));
+  driven.read_done(driven.read(0).part, ReadProof::kSameGeneration);
+  EXPECT_TRUE(driven.is_sealed());
+}
+
 TEST(Pull, waits_for_memory_and_for_its_turn_without_giving_up) {
   Driven driven(200);
   driven.give_sources({source_at(1, 200)});
