@@ -435,8 +435,10 @@ def test_get_into_reads_a_large_array_without_a_copy_on_the_node():
     square = np.arange(600 * 600.0).reshape(600, 600)
     with cluster() as (holder, reader):
         holder.put_many({"rows": square, "columns": square.T}, visible=True)
-        for key, wanted, place in ("rows", square, "remote"), ("columns", square.T, "local"):
-            target = np.zeros((600, 600))
+        for key, wanted, order, place in [("rows", square, "C", "remote"),
+                                          ("columns", square.T, "C", "remote"),
+                                          ("columns", square.T, "F", "local")]:
+            target = np.zeros((600, 600), order=order)
             assert reader.get_into(key, target) == square.nbytes and (target == wanted).all()
             assert reader.lookup([key])[0].place.startswith(place)
 
