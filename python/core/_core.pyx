@@ -24,6 +24,8 @@ from posix.stdlib cimport posix_memalign
 
 from libobj cimport *
 
+import _thread
+import os
 import sys
 import time
 import weakref
@@ -47,6 +49,7 @@ include "arguments.pxi"
 include "tickets.pxi"
 include "put_options.pxi"
 include "session.pxi"
+include "sharing.pxi"
 include "scopes.pxi"
 include "exports.pxi"
 include "memory.pxi"

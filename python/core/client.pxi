@@ -23,6 +23,7 @@ cdef class Client:
     cdef bytes path
     cdef bint read_only
     cdef bint shares  # whether it uses the process's session, and not one of its own
+    cdef public bint _lets_session_end  # with the last store and value that share it
     cdef public bint _copies_alone  # whether the sessions that it opens start no threads
     cdef public object _meanwhile  # None, or what runs every 2 ms while a call waits
     cdef readonly bint closed
@@ -114,7 +115,8 @@ cdef class Client:
         self.current = None
         while session is not None and self.scopes:
             # A session that ends with the store leaves its scopes by itself.
-            leave_scope(session, self.scopes.pop(), self.shares or session.pin_count > 0)
+            leave_scope(session, self.scopes.pop(), session.pin_count > 0
+                        or (self.shares and Py_REFCNT(<PyObject*>session) > 1))
 
     def _open_scope(self, name, int32_t lasting, int64_t grace_ms, int64_t quota_bytes):
         cdef bytes text = to_c_text(name, "the name of a scope")
@@ -122,10 +124,17 @@ cdef class Client:
         options.lasting = lasting
         options.grace_ms = grace_ms
         options.quota_bytes = quota_bytes
-        cdef int status = open_scope(self.session(), text, &options)
-        if status != OBJ_OK:
-            raise failure(status, None)
+        cdef bint was_member = text in self.scopes
         self.note_member(text)
+        cdef Session session = self.session()
+        cdef int status = open_scope(session, text, &options)
+        if status == OBJ_OK:
+            return
+        error = failure(status, None)
+        if not was_member and text in self.scopes:
+            self.scopes.remove(text)
+            leave_scope(self.current, text, False)
+        raise error
 
     def _close_scope(self, name):
         """Never fails, because a session that has ended has left its scopes too."""
@@ -149,8 +158,8 @@ cdef class Client:
             self.put_several(key, views, metadata, to_ms(timeout), options)
 
     def _create(self, key, uint64_t size, timeout, PutOptions options not None):
-        cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout), options)
         self.note_scope(options)
+        cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout), options)
         cdef Memory memory = Memory.__new__(Memory)
         memory.map(<char*>reservation.buffer.data, size)
         reservation.memory = memory
@@ -313,7 +322,7 @@ cdef class Client:
 
     cdef Session range_session(self):
         """Buffers are registered with one session, which reads ranges also after it is replaced."""
-        cdef Session session = None if self.buffer_session is None else self.buffer_session()
+        cdef Session session = session_of(self.buffer_session)
         return self.session() if session is None or self.closed else session
 
     cdef Session replace_session(self, Session full):
@@ -323,7 +332,7 @@ cdef class Client:
             return session  # another thread was first
         self._check_open()
         if self.shares:
-            session = shared_session(self.path, self.open_flags(), full)
+            session = shared_session(self.path, self.open_flags(), full, not self._lets_session_end)
         else:
             session = Session(self.path, self.open_flags())
         self._check_open()
@@ -349,8 +358,10 @@ cdef class Client:
     cdef int note_member(self, bytes name) except -1:
         cdef Session session = self.session()
         if name not in self.scopes:
-            self.scopes.add(name)
             join_scope(session, name)
+            if name in self.scopes:  # another thread of this store was first
+                leave_scope(session, name, False)
+            self.scopes.add(name)
         return 0
 
     cdef int run_get(self, Session session, Request request, key, const obj_id* value,

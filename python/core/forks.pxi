@@ -21,7 +21,7 @@ cdef list sessions_with_pins():
     cdef Session session
     cdef list found = []
     for reference in sessions.copy():
-        session = reference()
+        session = session_of(reference)
         if session is not None and session.pin_count > 0:
             found.append(session)
     return found
@@ -72,7 +72,7 @@ def inherit_pins():
     """Ends the fork in the child. Returns False if the parent must hold some of the pins."""
     cdef Session session
     cdef set refusing = set()
-    shared_sessions.clear()
+    forget_parents_sessions()
     holds.clear()
     for session in sessions_with_pins():
         session.heir = None

@@ -5,5 +5,6 @@ python_core_source = custom_target('python_core',
   depend_files: ['arguments.pxi', 'calls.pxi', 'ranges.pxi', 'tickets.pxi', 'exports.pxi', 'forks.pxi',
                  'client.pxi', 'copies.pxi', 'libobj.pxd', 'memory.pxi', 'pieces.pxi', 'pin.pxi',
                  'registered.pxi', 'remains.pxi', 'reports.pxi', 'newer.pxi', 'streams.pxi',
-                 'listing.pxi', 'put_options.pxi', 'reservation.pxi', 'scopes.pxi', 'session.pxi'],
+                 'listing.pxi', 'put_options.pxi', 'reservation.pxi', 'scopes.pxi', 'session.pxi',
+                 'sharing.pxi'],
   command: [cython, '--module-name', 'objd._core', '@INPUT@', '-o', '@OUTPUT@'])

@@ -11,6 +11,9 @@ cdef int open_scope(Session session, bytes name, const obj_scope_options* option
 
 
 cdef int join_scope(Session session, bytes name) except -1:
+    """Precedes the open or put that makes the session a member, so that no close can undo that."""
+    while name in session.leaving:
+        time.sleep(0.001)
     session.members[name] = session.members.get(name, 0) + 1
     return 0
 
@@ -22,8 +25,10 @@ cdef int leave_scope(Session session, bytes name, bint tells_daemon) except -1:
     if others > 0:
         session.members[name] = others
     elif tells_daemon:
+        session.leaving.add(name)
         with nogil:
             obj_scope_close(session.client, text)
+        session.leaving.discard(name)
     return 0
 
 

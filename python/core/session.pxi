@@ -6,8 +6,6 @@ cdef enum:
     SLICE_MS = 100
 
 cdef set sessions = set()  # a weak reference to each Session
-# The sessions of unpickled stores, by socket and flags. They stay open between two tasks.
-cdef dict shared_sessions = {}
 
 
 cdef void* reallocate(void* memory, size_t size) except NULL:
@@ -68,6 +66,7 @@ cdef class Session:
     cdef Py_ssize_t pin_count
     cdef Session heir  # in a forked child, the session that pins the views
     cdef dict members  # for the name of each scope, the number of stores that have joined it
+    cdef set leaving  # the names of the scopes that a thread is closing at objd
     cdef object __weakref__
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
     cdef set calls  # the calls that asyncio tasks await
@@ -82,6 +81,7 @@ cdef class Session:
         self.path = path
         self.pins_max = pins_max
         self.members = {}
+        self.leaving = set()
         self.abandoned = []
         self.calls = set()
         if path is not None:
@@ -96,10 +96,12 @@ cdef class Session:
         sessions.add(weakref.ref(self, sessions.discard))
 
     def __dealloc__(self):
+        cdef obj_client* client = self.client
+        self.client = NULL  # for session_of(), since other threads run during the close
         PyMem_Free(self.views)
         PyMem_Free(self.unused)
-        if self.client != NULL:
-            run_finalizer(remains_of(self.client, (self.calls, self.abandoned)).close_session)
+        if client != NULL:
+            run_finalizer(remains_of(client, (self.calls, self.abandoned)).close_session)
 
     cdef Py_ssize_t keep_view(self, obj_view* view) except -1:
         """Moves `view` into the array, and returns its index."""
@@ -128,7 +130,8 @@ cdef class Session:
         self.pin_count -= 1
 
     cdef bint has_daemon(self):
-        return self.touch() != OBJ_EDISCONNECTED
+        """Never waits. It is also False from a restart of objd until the next call."""
+        return obj_is_connected(self.client) != 0
 
     cdef int touch(self):
         """Makes a call that only reconnects, and returns its status."""
@@ -173,21 +176,7 @@ cdef inline void leave_start(void* thread) noexcept nogil:
         PyEval_RestoreThread(thread)
 
 
-cdef Session shared_session(bytes path, uint32_t flags, Session full):
-    """Returns the process's session with this daemon, or a new one if that is `full` or dead."""
-    cdef Session session = shared_sessions.get((path, flags))
-    if session is not None and session is not full and session.has_daemon():
-        return session
-    forget_ended_daemons()
-    cdef Session fresh = Session(path, flags)
-    session = shared_sessions.get((path, flags))  # another thread may have been first
-    if session is None or session is full:
-        session = shared_sessions[path, flags] = fresh
-    return session
-
-
-def forget_ended_daemons():
-    """Drops their shared sessions, each of which keeps a whole arena in memory."""
-    for place, session in list(shared_sessions.items()):
-        if not (<Session>session).has_daemon() and shared_sessions.get(place) is session:
-            del shared_sessions[place]
+cdef Session session_of(reference):
+    """Follows a weak reference, or None. Cython 0.29 clears one only after __dealloc__()."""
+    cdef Session session = None if reference is None else reference()
+    return None if session is None or session.client == NULL else session

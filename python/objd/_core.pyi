@@ -74,6 +74,7 @@ class PutOptions:
                 if_version: int | None = None) -> PutOptions: ...
 
 class Client:
+    _lets_session_end: bool
     _copies_alone: bool
     _meanwhile: Callable[[], object] | None
     def __init__(self, path: bytes | None, read_only: bool, shares: bool = False) -> None: ...

@@ -31,7 +31,7 @@ class Store(BaseStore):
 
     A key is a name or an Id. Timeouts are in seconds, and None means no limit. A store is a context
     manager, and threads may share it. A forked child and an unpickled copy connect again when they
-    are first used. The unpickled copies in a process share one session.
+    are first used.
     """
 
     @property
@@ -415,8 +415,19 @@ def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = F
     """Connects to a running daemon. Raises ConnectionError if there is none.
 
     The default socket is $OBJD_SOCKET, which objrun sets; else this user's; else the machine's.
+
+    The stores of a process share one session with their daemon, so a further call is cheap. Closing
+    one store leaves the others open, and the session ends with its last store and value.
     """
     store = Store(socket_path(socket), read_only)
+    store._lets_session_end = True
+    store._reconnect()
+    return store
+
+
+def connect_alone(socket: str | None) -> Store:
+    """Like connect(), but the store has a session of its own."""
+    store = Store(socket_path(socket))
     store._connect()
     return store
 
@@ -439,7 +450,7 @@ def start(memory: str | int = "10%", **settings: object) -> Store:
     given = {name: value for name, value in settings.items() if value is not None}
     daemon = PrivateDaemon({"object_store_memory": memory, **given})
     try:
-        store = connect(daemon.socket)
+        store = connect_alone(daemon.socket)
         if "listen" in given or "config" in given:  # otherwise it has no cluster
             daemon.tcp_warning.listen(_reports.Node(store).uses_rdma)
     except BaseException:

@@ -9,6 +9,7 @@ import subprocess
 import zlib
 
 import objd
+from objd._store import connect_alone
 from soak_site import DEATH, LEADER, LOSS_S
 from support import Background, content, is_blocked, wait_until
 
@@ -124,7 +125,7 @@ def run_job(site, number):
     """Two new clients share a scope. Their repeated range reads open direct connections."""
     with contextlib.ExitStack() as stack:
         with site.call("connect"):
-            writer, reader = (stack.enter_context(objd.connect(store.socket))
+            writer, reader = (stack.enter_context(connect_alone(store.socket))
                               for store in two_stores(site, number))
         with site.call("open of a scope", LEADER):
             scope = writer.scope(f"job-{number}", grace=1)

@@ -9,8 +9,8 @@ import pathlib
 import random
 import re
 
-import objd
 import support
+from objd._store import connect_alone
 from support import DEADLINE, Cluster, wait_until
 
 SCALE = int(os.environ.get("OBJ_SPREAD_SCALE", "1"))  # multiplies the numbers of keys
@@ -74,7 +74,7 @@ class Holders(Cluster):
 
     def reader(self, **settings):
         """Returns the handle of a new node, with a direct connection to each holder."""
-        store = case_handles.enter_context(objd.connect(self.node(**settings).socket))
+        store = case_handles.enter_context(connect_alone(self.node(**settings).socket))
         self.connect(store)
         return store
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Unpickled stores share one session, and a fork hands its pins over without a thread."""
+"""The stores of a process share one session, and a fork hands its pins over without a thread."""
 import asyncio
 import json
 import os
@@ -12,7 +12,8 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, MIB, Child, churn, objctl, status, views, wait_until
+from objd import _core, _reports
+from support import DEADLINE, MIB, Background, Child, churn, objctl, status, views, wait_until
 
 
 def copy_of(value):
@@ -77,6 +78,117 @@ def test_closing_a_copy_ends_only_its_own_tasks(store):
         return await tasks[1]
 
     assert asyncio.run(main()) == 1
+
+
+def sessions(store):
+    """Counts all but those of the store and of objctl."""
+    return len(status(store)["sessions"]) - 2
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("end", ["close", "drop", "stay open"])
+def test_connections_share_a_session_that_ends_with_its_last_user(store, end, read_only):
+    store.put("a", np.arange(MIB // 8))
+    values, stores = [], []
+    for _ in range(300):
+        stores.append(objd.connect(store.socket, read_only=read_only))
+        values.append(stores[-1].get("a"))
+        if end == "close":
+            stores[-1].close()
+        elif end == "drop":
+            stores.pop()
+    assert sessions(store) == 1 and views(store, "a") == 300
+    assert all(each[-1] == MIB // 8 - 1 for each in values)
+    del values, stores
+    assert sessions(store) == 0
+
+
+def test_threads_that_connect_together_open_one_session():
+    with support.start(sessions_max=2) as store:
+        with support.stopped(store):
+            threads = [Background(lambda: objd.connect(store.socket)) for _ in range(20)]
+            for thread in threads:
+                thread.wait_until_blocked()
+        assert {type(thread.result()) for thread in threads} == {objd.Store}
+
+
+def test_closing_a_connection_spares_all_that_another_has(store):
+    closed, other = objd.connect(store.socket), objd.connect(store.socket)
+    with objd.connect(store.socket, read_only=True) as reader, pytest.raises(objd.ReadOnlyError):
+        reader.put("a", 1)
+    drafts = closed.create("aborted", 1), other.create("sealed", 1)
+    buffer = other.allocate(MIB)
+    for each in closed, other:
+        each.scope("both", grace=0).put(objd.Id.random(), 1)
+    other.put("kept", b"kept", scope="both")
+    closed.scope("own", grace=0).put("freed", 1)
+    waiters = [Background(lambda each=each: each.get("late", timeout=None))
+               for each in (closed, other)]
+    for waiter in waiters:
+        waiter.wait_until_blocked()
+    closed.close()
+    assert isinstance(waiters[0].result(), objd.ClosedError)
+    wait_until(lambda: "freed" not in store)
+    drafts[1].seal()
+    other.put_many({"late": 1, "aborted": 2})
+    assert waiters[1].result() == 1 and buffer[:other.get_into("kept", buffer)] == b"kept"
+    other.close()
+    wait_until(lambda: "kept" not in store)
+
+
+def test_a_scope_that_one_connection_ends_refuses_the_puts_of_another(store):
+    first, second = (objd.connect(store.socket).scope("job") for _ in range(2))
+    first.end()
+    with pytest.raises(objd.ScopeEndedError):
+        second.put("a", 1)
+
+
+def test_a_connection_that_leaves_a_scope_takes_no_other_along(store):
+    def work():
+        for _ in range(300):
+            with objd.connect(store.socket) as own, own.scope("job"):
+                assert json.loads(_core.read_report(own, _reports._SCOPES))["scopes"][0]["members"]
+
+    threads = [Background(work) for _ in range(2)]
+    assert [thread.result() for thread in threads] == [None] * 2
+
+
+def test_a_session_that_is_ending_is_not_shared(store):
+    ending = [objd.connect(store.socket)]
+    with support.stopped(store):
+        closing = Background(ending.clear)
+        closing.wait_until_blocked()
+        connecting = Background(lambda: objd.connect(store.socket))
+        connecting.wait_until_blocked()
+    closing.result()
+    connecting.result().put("a", 1)
+    assert store.get("a") == 1 and sessions(store) == 1
+
+
+def test_a_connection_reaches_the_daemon_that_its_path_leads_to_now(store, tmp_path):
+    (link := tmp_path / "link").symlink_to(store.socket)
+    with objd.connect(link) as first, support.start() as other:
+        link.unlink()
+        with pytest.raises(ConnectionError):
+            objd.connect(link)
+        link.symlink_to(other.socket)
+        with support.stopped(store):
+            Background(lambda: objd.connect(link).put("a", 1)).result()
+        assert "a" in other and "a" not in first
+
+
+def test_a_child_connects_by_itself(store):
+    with objd.connect(store.socket) as parents:
+        def child():
+            with objd.connect(store.socket) as own:
+                own.put("a", 1)
+            parents.put("b", 2)
+            parents.close()
+            yield
+
+        with Child(child) as forked:
+            forked.step()
+        assert parents.get_many(["a", "b"]) == [1, 2]
 
 
 def dirty_mib():
