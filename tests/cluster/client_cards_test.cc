@@ -347,6 +347,23 @@ TEST(ClientCards, that_cannot_connect_pause_ever_longer_and_tell_objd) {
   EXPECT_TRUE(site.set.becomes_direct());
 }
 
+// As in a pod whose own address is not routed.
+TEST(ClientCards, that_lead_nowhere_get_a_probe_and_no_read) {
+  Site site;
+  site.set.add(site.nodes[1], "x", kPage);
+  mock_cards_set(::getpid(), "silent", 7);
+  const int64_t before = count("failed_reads");
+  EXPECT_TRUE(wait_until(
+      [&] {
+        EXPECT_EQ(site.set.read(), 1U);
+        return site.nodes[0].cluster().at("direct").at("failed_set_ups") > 0;
+      },
+      60'000));
+  EXPECT_EQ(count("failed_reads"), before + 1);
+  mock_cards_set(::getpid(), "silent", 0);
+  EXPECT_TRUE(site.set.becomes_direct());
+}
+
 TEST(ClientCards, register_a_buffer_in_pieces_and_with_the_ordering_of_objd) {
   for (const bool is_relaxed : {true, false}) {
     Site site(

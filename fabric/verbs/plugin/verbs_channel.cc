@@ -24,13 +24,26 @@ std::unique_ptr<VerbsChannel> VerbsChannel::open(std::shared_ptr<Card> card, Uni
   return channel;
 }
 
+// objd's lane may work while this process's address leads nowhere. So a READ of nothing but a word
+// of the holder's table goes first, and calls go through objd until it has completed.
 VerbsChannel::State VerbsChannel::connect() {
+  if (reads_ != nullptr) return await_probe();
   const auto answer = receive_record<ClientAnswer>(socket_.get(), inbox_);
   if (!answer || !*answer) return answer ? State::kBusy : State::kFailed;
   inbox_ = {};
   reads_ =
       std::make_unique<ObjectReads>(ObjectReads::Parts{queue_, targets_, uses_, *cells_}, **answer);
-  return reads_->is_sound() && queue_.connect((*answer)->holder) ? State::kReady : State::kFailed;
+  if (!reads_->is_sound() || !queue_.connect((*answer)->holder)) return State::kFailed;
+  queue_.add((*answer)->memory.table, 0,
+             {cells_->bytes.first(sizeof(uint32_t)), cells_->region->lkey});
+  queue_.post();
+  return await_probe();
+}
+
+VerbsChannel::State VerbsChannel::await_probe() {
+  if (!has_completions()) return queue_.has_failed() ? State::kFailed : State::kBusy;
+  taken_bytes_ = queue_.completed_bytes();
+  return State::kReady;
 }
 
 // Twice the queue pair's timeout, since cards round it up. Beyond a second objd is the better way.

@@ -33,6 +33,7 @@ class VerbsChannel final : public direct::Channel {
 
  private:
   VerbsChannel(std::shared_ptr<Card> card, UniqueFd socket, const ClientPath& path);
+  State await_probe();
   bool has_completions();
 
   const std::shared_ptr<Card> card_;
