@@ -9,6 +9,7 @@
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/ibv_adapter.hh"
 #include "fabric/verbs/device/locked_memory.hh"
+#include "fabric/verbs/lane_state.hh"
 #include "fabric/verbs/read_owner.hh"
 
 namespace obj::lanes {
@@ -61,8 +62,7 @@ LanePorts::LanePorts(verbs::Rails rails, verbs::Ports::Open open, verbs::Ports::
   timer_.wake();
 }
 
-// Every other attempt takes the best address again, which may have been away for a moment only. The
-// spare comes second, since it is the port that all nodes are likely to reach.
+// The spare comes second, since it is the port that all nodes are likely to reach.
 std::expected<LanePorts::Made, Trouble> LanePorts::make_queue(uint32_t attempt, uint64_t tag) {
   const verbs::Rails& rails = ports_.rails();
   std::vector<std::tuple<size_t, int, uint8_t>> all;  // the GID's rank, the rail's, and the rail
@@ -77,7 +77,8 @@ std::expected<LanePorts::Made, Trouble> LanePorts::make_queue(uint32_t attempt, 
     return std::unexpected(Trouble{Reason::kNoPort, "no usable RDMA port: " + ports_.text()});
   }
   std::ranges::sort(all);
-  const uint32_t turn = attempt % 2 == 0 ? 0 : (attempt + 1) / 2;
+  const auto ports = std::ranges::count_if(rails, &verbs::Rail::is_usable);
+  const uint32_t turn = verbs::turn_of(attempt, static_cast<uint32_t>(ports));
   const auto [gid, rank, rail] = all[turn % all.size()];
   auto made = make_on(rail, rails[rail].adapter->facts().gids[gid], tag);
   if (made) made->queue.choice = static_cast<uint8_t>(turn / all.size());

@@ -10,8 +10,9 @@
 //      '------------------------------ its time has come ---------------------------'
 //
 // A port may have several GIDs, and which of them lead to the owner only a probe tells: each is
-// tried, best first, before the lane is called broken. The next round asks for another port of the
-// owner. What worked is kept for as long as the connection for messages lasts.
+// tried, best first, before the lane is called broken. The next rounds ask for each other port of
+// the owner once, with one GID, and then for all again. What worked is kept for as long as the
+// connection for messages lasts.
 //
 // A late answer says nothing about an address: the owner's card may be busy with the queue pairs of
 // a thousand readers. The lane waits for as long as the connection lives, but no read waits for it.
@@ -33,6 +34,14 @@ struct LaneTimes {
   uint64_t retry_most_ns = 10'000'000'000;
 };
 
+// Which of `count` ports an attempt takes; the caller counts the result round. Each gets a turn
+// before one gets a second. Every other attempt then takes the first, which may have been away for
+// a moment only.
+constexpr uint32_t turn_of(uint32_t attempt, uint32_t count) {
+  if (attempt < count) return attempt;
+  return (attempt - count) % 2 == 0 ? (attempt + count) / 2 : 0;
+}
+
 class LaneState {
  public:
   enum class State : uint8_t { kIdle, kCreating, kOffered, kProbing, kUp, kBroken };
@@ -47,9 +56,9 @@ class LaneState {
 
   State state() const { return state_; }
   uint32_t candidate() const { return candidate_; }
-  // Which of the owner's ports to ask for. Every other round asks for the best again: it may have
-  // been down for a moment only.
-  uint8_t choice() const { return static_cast<uint8_t>(rounds_ % 2 == 0 ? 0 : (rounds_ + 1) / 2); }
+  // Which of the owner's ports to ask for; 0 is the one that the owner thinks best.
+  uint8_t choice() const { return static_cast<uint8_t>(worked_ + turn_of(rounds_, owner_ports_)); }
+  void set_owner_ports(uint32_t count) { owner_ports_ = count; }
   bool is_up() const { return state_ == State::kUp; }
   // It may come up soon: whoever waits for it should wait on. Not so for a lane that was broken:
   // its retries must not keep reads from another transport.
@@ -86,7 +95,8 @@ class LaneState {
     OBJ_CHECK(state_ == State::kProbing);
     state_ = State::kUp;
     was_broken_ = false;
-    tried_ = 0;
+    worked_ = choice();
+    tried_ = rounds_ = 0;
     deadline_ns_ = kForeverNs;
   }
   // A read came through: only this makes the next failure a first one.
@@ -95,8 +105,9 @@ class LaneState {
   void on_failed(uint64_t now_ns, Jitter& jitter) {
     OBJ_CHECK(state_ != State::kBroken);
     if (state_ == State::kOffered || state_ == State::kProbing) {
-      candidate_ = (candidate_ + 1) % candidates_;
-      if (++tried_ < candidates_) {
+      const bool takes_one_gid = rounds_ > 0 && rounds_ < owner_ports_;
+      if (!takes_one_gid) candidate_ = (candidate_ + 1) % candidates_;
+      if (!takes_one_gid && ++tried_ < candidates_) {
         state_ = State::kIdle;
         return;
       }
@@ -116,14 +127,14 @@ class LaneState {
     state_ = State::kIdle;
     candidate_ = 0;  // the best may have been away, and a worse one have worked
     tried_ = 0;
-    rounds_ = 0;
+    rounds_ = worked_ = 0;
     was_broken_ = false;
     deadline_ns_ = kForeverNs;
   }
   // The owner has a better port for it. Reads may wait for the new attempt.
   void ask_for_best() {
     state_ = State::kIdle;
-    tried_ = rounds_ = 0;
+    tried_ = rounds_ = worked_ = 0;
   }
   // The port has other GIDs now. A lane that is up stays so.
   void on_port_changed(uint32_t candidates) {
@@ -158,8 +169,10 @@ class LaneState {
   Backoff backoff_;
   State state_ = State::kIdle;
   uint32_t candidate_ = 0;
-  uint32_t tried_ = 0;       // candidates, since it was last up or broken
-  uint32_t rounds_ = 0;      // in which all candidates failed
+  uint32_t tried_ = 0;   // candidates, since it was last up or broken
+  uint32_t rounds_ = 0;  // that have failed since it was last up
+  uint32_t worked_ = 0;  // the choice with which it was
+  uint32_t owner_ports_ = 1;
   bool was_broken_ = false;  // since it was last up
   uint64_t deadline_ns_ = kForeverNs;
 };

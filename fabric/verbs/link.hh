@@ -22,8 +22,9 @@
 
 namespace obj::verbs {
 
-// How far the path to an owner has come.
-enum class PathState : uint8_t { kConnecting, kUp, kDown };
+// How far the path to an owner has come. kSlow: reads have given up waiting for its set-up, but
+// nothing shows yet that it leads nowhere.
+enum class PathState : uint8_t { kConnecting, kSlow, kUp, kDown };
 
 // For people, and for whoever has another way to read.
 struct PathReport {
@@ -94,6 +95,9 @@ struct Link {
   Lane* small_lane = nullptr;            // the one of `lanes` that is kept free of large reads
   size_t operations = 0;                 // of its posters, not complete
   std::deque<OperationIndex> waiting{};  // for the first lane to be up
+  uint64_t waited_ns = 0;                // by those, since a lane was last up
+  uint64_t waits_since_ns = kForeverNs;  // from when that is still to be counted
+  bool is_late = false;                  // they have given up, and no lane has come up since
   LeaseNotices leases{};
 
   std::string trouble{};    // why it is not up; empty while it is
@@ -112,7 +116,16 @@ struct Link {
   // more is no reason to wait for it.
   PathState path_state() const {
     if (has_lane_up()) return PathState::kUp;
-    return is_undecided() && trouble.empty() ? PathState::kConnecting : PathState::kDown;
+    if (!is_undecided() || !trouble.empty()) return PathState::kDown;
+    if (!is_late) return PathState::kConnecting;
+    const bool has_probed = std::ranges::any_of(lanes, [](const auto& lane) {
+      return lane->state.state() == LaneState::State::kProbing || !lane->tried.empty();
+    });
+    return has_probed ? PathState::kDown : PathState::kSlow;
+  }
+  // For people. Empty: it is up, or nothing is known yet.
+  std::string why_not_up() const {
+    return trouble.empty() && is_late ? "no probe read has come back yet" : trouble;
   }
   // It may be up soon.
   bool is_undecided() const {

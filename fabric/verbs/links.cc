@@ -16,6 +16,7 @@ constexpr Error kOtherNode{ErrorCode::kStale, 0,
 constexpr Error kDialTimeout{ErrorCode::kTimeout, 0, "verbs: the node does not answer the dial"};
 constexpr Error kLaneTimeout{ErrorCode::kTimeout, 0, "verbs: the probe read brought nothing"};
 constexpr Error kLateAnswer{ErrorCode::kTimeout, 0, "verbs: no answer to the offer yet"};
+constexpr Error kLateLanes{ErrorCode::kDisconnected, 0, "verbs: no lane has come up in time"};
 constexpr Error kOwnerPortLost{ErrorCode::kDisconnected, 0, "verbs: the owner's port went down"};
 constexpr Error kRecalled{ErrorCode::kCancelled, 0, "verbs: the owner has a better port"};
 constexpr Error kWrongMemory{ErrorCode::kInvalid, 0,
@@ -44,7 +45,7 @@ void note_attempt(Lane& lane, const Error& why) {
 }
 
 PathReport report_of(const Link& link) {
-  PathReport report{.node = link.node, .text = link.trouble};
+  PathReport report{.node = link.node, .text = link.why_not_up()};
   report.lanes = static_cast<uint32_t>(link.lanes.size());
   std::vector<std::string> names;
   for (const auto& lane : link.lanes) {
@@ -338,7 +339,9 @@ void Links::on_answer(PeerId peer, const Answer& answer) {
     // An answer to an offer that was given up meanwhile.
     const bool is_awaited =
         lane.state.state() == LaneState::State::kOffered && lane.offer_number == answer.number;
-    if (is_awaited) connect_lane(lane, answered, answer);
+    if (!is_awaited) continue;
+    lane.state.set_owner_ports(static_cast<uint32_t>(answer.memories.size()));
+    connect_lane(lane, answered, answer);
   }
   for (const auto& lane : link->lanes) {
     if (lane->index >= link->lanes_max && lane->index < answer.lanes_max) lane->state.start_over();
@@ -502,6 +505,8 @@ void Links::settle(Link& link) {
 
 void Links::tell_up(Link& link) {
   link.trouble.clear();
+  link.waited_ns = 0;
+  link.waits_since_ns = kForeverNs;
   if (std::exchange(link.is_told_up, true)) return;
   link.is_told_down = false;
   log::info("verbs_path_up", {{"node", link.node.node}, {"over", report_of(link).text}});
@@ -584,6 +589,21 @@ void Links::step(Lane& lane) {
   lane.state.on_answer_late();
 }
 
+// The dial does not count, since any other transport would need one too. The lanes go on trying.
+uint64_t Links::limit_wait(Link& link) {
+  if (link.waits_since_ns != kForeverNs) link.waited_ns += now_ns_ - link.waits_since_ns;
+  link.waits_since_ns = kForeverNs;
+  if (options_.wait_ns == 0 || link.waiting.empty() || link.state == Link::State::kDialling)
+    return kForeverNs;
+  if (link.waited_ns < options_.wait_ns) {
+    link.waits_since_ns = now_ns_;
+    return now_ns_ + options_.wait_ns - link.waited_ns;
+  }
+  link.is_late = true;
+  reader_.on_link_failed(link, kLateLanes);
+  return kForeverNs;
+}
+
 void Links::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (now_ns < next_pass_ns_) return;
@@ -605,10 +625,11 @@ void Links::step(uint64_t now_ns) {
   drop_forgotten();
 
   next_pass_ns_ = has_many ? idle_check_ns_ : kForeverNs;
-  for (const auto& [node, link] : links_) {
+  for (auto& [node, link] : links_) {
     // Those that found no room come when something else has come to an end, which touches.
     const bool waits_for_room = link.state == Link::State::kDown && link.deadline_ns <= now_ns;
     if (!waits_for_room) next_pass_ns_ = std::min(next_pass_ns_, link.deadline_ns);
+    next_pass_ns_ = std::min(next_pass_ns_, limit_wait(link));
     if (link.state != Link::State::kUp) continue;
     for (const auto& lane : link.lanes) {
       next_pass_ns_ = std::min(next_pass_ns_, lane->state.next_ns());

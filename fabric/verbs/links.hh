@@ -35,6 +35,8 @@ struct ReaderOptions {
   uint64_t redial_least_ns = 50'000'000;
   uint64_t redial_most_ns = 10'000'000'000;
   uint64_t redial_wanted_ns = 250'000'000;  // if a read is posted meanwhile
+  // How long reads wait for the first lane before they fail over. 0: until all lanes have failed.
+  uint64_t wait_ns = 0;
   uint64_t cancel_timeout_ns = cancel_timeout_ns_for(16);
   // Each link holds queue pairs on both cards. All but the last used are closed when they are idle.
   uint32_t idle_links_max = 256;
@@ -122,6 +124,8 @@ class Links {
   static bool lower_mtu(Lane& lane);
   void lose_port(Lane& lane, const Error& why);
   void step(Lane& lane);
+  // Fails the reads that have waited for `wait_ns`. Returns when to call it again.
+  uint64_t limit_wait(Link& link);
   // Takes the actions that the present states of the link and its lanes call for.
   void settle(Link& link);
   void tell_up(Link& link);

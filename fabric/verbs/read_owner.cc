@@ -257,11 +257,16 @@ std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const Of
     return std::tuple(affinity(*ports[each.port].facts, each.gid, lane), ports.size() - turn,
                       common_bits(each.gid.gid, lane.reader.gid));
   });
-  for (size_t i = 0; i < all.size(); i++) {
-    const MatchedPort& each = all[(lane.choice + i) % all.size()];
-    if (ports[each.port].is_usable) return each;
+  // Each port comes before the second address of any.
+  std::vector<MatchedPort> turns;
+  std::vector<MatchedPort> later;
+  for (const MatchedPort& each : all) {
+    if (!ports[each.port].is_usable) continue;
+    (std::ranges::count(turns, each.port, &MatchedPort::port) == 0 ? turns : later).push_back(each);
   }
-  return std::nullopt;
+  turns.insert(turns.end(), later.begin(), later.end());
+  if (turns.empty()) return std::nullopt;
+  return turns[lane.choice % turns.size()];
 }
 
 }  // namespace obj::verbs

@@ -89,7 +89,7 @@ uint64_t Reader::next_step_ns() const {
 
 std::string Reader::trouble(SourceNode node) const {
   const Link* const link = links_.find(node);
-  return link == nullptr ? "" : link->trouble;
+  return link == nullptr ? "" : link->why_not_up();
 }
 
 // ---- posting ------------------------------------------------------------------------------------
@@ -117,6 +117,7 @@ void Reader::post(Kind kind, const ReadOrder& order) {
 }
 
 void Reader::on_link_up(Link& link) {
+  if (std::exchange(link.is_late, false) && failover_ != nullptr) failover_->on_answered(link.node);
   for (const OperationIndex index : std::exchange(link.waiting, {})) assign(link, index);
 }
 

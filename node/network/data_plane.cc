@@ -7,6 +7,7 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/parse.hh"
 #include "fabric/ucx/ucx_reads.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/verbs_reads.hh"
@@ -15,6 +16,14 @@
 
 namespace obj {
 namespace {
+
+// A path that works is mostly up in a few milliseconds, and one that leads nowhere takes seconds to
+// fail.
+uint64_t wait_for_verbs_ns() {
+  const char* const text = std::getenv("OBJD_RDMA_WAIT_MS");
+  const uint64_t wait_ms = parse_count(text != nullptr ? text : "").value_or(100);
+  return std::min<uint64_t>(wait_ms, UINT32_MAX) * 1'000'000;
+}
 
 VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& address,
                                 uint64_t seed) {
@@ -27,6 +36,7 @@ VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& 
   options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
   options.reader.lanes = config.rdma_lanes;
   options.reader.cancel_timeout_ns = verbs::cancel_timeout_ns_for(options.adapter.timeout_exponent);
+  if (config.transport == Transport::kAuto) options.reader.wait_ns = wait_for_verbs_ns();
   options.seed = seed;
   return options;
 }
@@ -79,7 +89,8 @@ class DataPlane::Impl {
       if (transport_ == Transport::kAuto) {
         const verbs::Reader& reader = verbs_->reader();
         route.reaches = [&reader](SourceNode node) {
-          return reader.path_state(node) != verbs::PathState::kDown;
+          const auto state = reader.path_state(node);
+          return state != verbs::PathState::kSlow && state != verbs::PathState::kDown;
         };
         route.why_unreachable = [&reader](SourceNode node) { return reader.trouble(node); };
       }
@@ -121,6 +132,7 @@ class DataPlane::Impl {
     switch (report.state) {
       case verbs::PathState::kUp: return {report.node, "verbs", report.text};
       case verbs::PathState::kConnecting: return {report.node, "connecting", report.text};
+      case verbs::PathState::kSlow:
       case verbs::PathState::kDown: break;
     }
     return {report.node, other, "no verbs: " + report.text};

@@ -9,7 +9,9 @@ mock_cards = shared_library('mock_cards',
   dependencies: [threads, ibverbs.partial_dependency(compile_args: true)])
 mock_cards_dep = declare_dependency(link_with: mock_cards)
 on_cards = find_program('on-cards')
-cards_env = {'OBJ_CARDS_LIBRARY': mock_cards.full_path(), 'PYTHONDONTWRITEBYTECODE': '1'}
+# On a busy machine, a healthy path can take longer to come up than reads wait for it by default.
+patient_env = {'OBJD_RDMA_WAIT_MS': '0'}
+cards_env = patient_env + {'OBJ_CARDS_LIBRARY': mock_cards.full_path(), 'PYTHONDONTWRITEBYTECODE': '1'}
 
 test('cards/mock_cards', on_cards, env: cards_env, suite: 'unit',
   args: executable('mock_cards_test', 'mock_cards_test.cc', dependencies: [test_deps, test_main_dep, mock_cards_dep]))

@@ -3,8 +3,9 @@
 #
 #   ci/rxe/run meson test -C build-dev --no-rebuild verbs/verbs_reads
 verbs_deps = [cluster_deps, file_filter_dep, verbs_dep, ucx_dep, store_dep]
-verbs_env = objd_env + {'OBJCTL': objctl.full_path(), 'UCX_LOG_LEVEL': 'fatal',
-                        'LD_LIBRARY_PATH': meson.project_build_root() / 'client'}  # for the plug-in
+verbs_env = objd_env + patient_env + {
+  'OBJCTL': objctl.full_path(), 'UCX_LOG_LEVEL': 'fatal',
+  'LD_LIBRARY_PATH': meson.project_build_root() / 'client'}  # for the plug-in
 verbs_options = {'suite': 'rxe', 'env': verbs_env, 'depends': [objd, objctl, verbs_plugin], 'timeout': 300}
 over_verbs = {'env': verbs_env + {'OBJ_TEST_TRANSPORT': 'verbs'}}
 

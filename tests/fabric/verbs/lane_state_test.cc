@@ -72,6 +72,35 @@ TEST(LaneState, asks_for_the_owners_other_ports_in_turn_with_the_best) {
   }
 }
 
+TEST(LaneState, asks_for_each_port_with_one_gid_before_it_repeats_one) {
+  TestLane lane(2);
+  lane.set_owner_ports(4);
+  const std::pair<int, uint32_t> attempts[] = {{0, 0}, {0, 1}, {1, 0}, {2, 0}, {3, 0}, {4, 0},
+                                               {4, 1}, {0, 0}, {0, 1}, {5, 0}, {5, 1}};
+  for (const auto& [choice, gid] : attempts) {
+    EXPECT_EQ(lane.choice(), choice);
+    EXPECT_EQ(lane.candidate(), gid);
+    lane.on_offered(0);
+    lane.fail(0);
+    if (!lane.wants_offer()) lane.tick(lane.next_ns());
+  }
+}
+
+TEST(LaneState, begins_its_next_search_at_the_port_that_worked) {
+  TestLane lane(1);
+  lane.set_owner_ports(2);
+  lane.on_offered(0);
+  lane.fail(0);
+  lane.retry();
+  lane.come_up(0);
+  for (const int choice : {1, 2, 3, 1}) {
+    lane.fail(0);
+    lane.retry();
+    EXPECT_EQ(lane.choice(), choice);
+    lane.on_offered(0);
+  }
+}
+
 TEST(LaneState, is_overdue_when_no_probe_comes) {
   TestLane lane(1);
   lane.on_offered(1000);

@@ -87,6 +87,58 @@ TEST_F(VerbsReadsOnFakes, reads_wait_for_the_path_and_are_cut_to_what_a_work_tak
   EXPECT_EQ(reader.path(), PathState::kUp);
 }
 
+// A reader that has another transport.
+class ImpatientReader : public VerbsReadsOnFakes {
+ protected:
+  ImpatientReader() {
+    impatient.messages.know("owner:1", owner.messages);
+    impatient.transport().connect(kOwner, "owner:1");
+  }
+  // Returns the milliseconds until one more read has ended.
+  uint64_t wait_ms(bool owner_runs) {
+    const uint64_t began_ns = now_ns;
+    const auto done = impatient.completions.done();
+    while (impatient.completions.done() == done && now_ns < began_ns + (10'000 * kMs)) {
+      impatient.turn(now_ns += kMs);
+      if (owner_runs) owner.turn(now_ns);
+    }
+    return (now_ns - began_ns) / kMs;
+  }
+
+  FakeNode impatient{wire, {9, 9}, {.connecting_max = 1, .wait_ns = 100 * kMs}};
+};
+
+TEST_F(ImpatientReader, gives_a_read_back_when_the_probe_is_late_and_takes_the_path_up_later) {
+  impatient.is_card_stuck = true;
+  impatient.read(1, 0, impatient.landing().first(100));
+  EXPECT_LE(wait_ms(true), 103U);
+  EXPECT_EQ(impatient.completions.reads.at(1).error().code, ErrorCode::kDisconnected);
+  EXPECT_EQ(impatient.path(), PathState::kDown);
+  impatient.is_card_stuck = false;
+  for (int i = 0; i < 5; i++) impatient.turn(now_ns += kMs);
+  impatient.read(2, 0, impatient.landing().first(100));
+  wait_ms(true);
+  EXPECT_TRUE(impatient.completions.reads.at(2).has_value());
+  EXPECT_EQ(impatient.reads->reader().trouble(kOwner), "");
+}
+
+TEST_F(ImpatientReader, does_not_count_the_dial_and_calls_a_path_without_an_answer_only_slow) {
+  impatient.read(1, 0, impatient.landing().first(100));
+  for (int i = 0; i < 500; i++) impatient.reads->step(now_ns += kMs);  // no event of the dial comes
+  EXPECT_EQ(impatient.path(), PathState::kConnecting);
+  EXPECT_NEAR(static_cast<double>(wait_ms(false)), 100, 3);
+  EXPECT_EQ(impatient.path(), PathState::kSlow);
+}
+
+TEST_F(ImpatientReader, gives_a_read_back_whose_link_waits_for_its_turn_to_dial) {
+  impatient.is_card_stuck = true;
+  impatient.turn(now_ns);
+  const SourceNode second{77, 77};
+  impatient.transport().connect(second, "second:1");
+  impatient.transport().post_check({.cookie = 1, .copy = {.node = second, .id = {}}});
+  EXPECT_NEAR(static_cast<double>(wait_ms(true)), 100, 3);
+}
+
 TEST_F(VerbsReadsOnFakes, the_owner_is_told_once_of_what_comes_in_several_reads) {
   reader.transport().post_read({.cookie = 1,
                                 .copy = {.node = kOwner, .id = {}},

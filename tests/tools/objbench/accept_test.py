@@ -18,7 +18,8 @@ OBJBENCH = BUILD / "tools/objbench/objbench"
 FAULTS = BUILD / "tests/tools/objbench/libplanted_faults.so"
 DEADLINE_S = 240
 CARDS = {name: value for name, value in os.environ.items()
-         if name.startswith(("OBJ_CARDS_", "OBJD_TRANSPORT_TRACE", "UCX_IB_", "LD_PRELOAD"))}
+         if name.startswith(("OBJ_CARDS_", "OBJD_TRANSPORT_TRACE", "OBJD_RDMA_WAIT_MS", "UCX_IB_",
+                             "LD_PRELOAD"))}
 # $0 is the rank's faults. The job's secret lies beside the socket.
 RANK = 'cp "${OBJD_SOCKET%/*}/secret" secret$OBJRUN_RANK 2> /dev/null; exec env $0 "$@"'
 

@@ -107,7 +107,7 @@ class JobTest(unittest.TestCase):
         self.env = {name: value for name, value in os.environ.items()
                     if not name.startswith(("OBJD_", "OBJRUN_", "OMPI_", "PMI", "SLURM", "FLUX_",
                                             "PALS_", "TORCHELASTIC_", "JOB_COMPLETION_INDEX"))
-                    or name == "OBJD_TRANSPORT_TRACE"}
+                    or name in ("OBJD_TRANSPORT_TRACE", "OBJD_RDMA_WAIT_MS")}
         self.env.update(
             HOME=str(self.folder), TMPDIR=str(self.folder), OBJ_TEST_JOB=str(self.folder),
             PATH=f"{BUILD}/tools/objrun:{BUILD}/tools/objctl:/run/bin:{os.environ['PATH']}",
