@@ -213,6 +213,13 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 	If it is set, the pause of a restart lasts until the RDMA ports are open, also with *transport* = auto, so no read
 	goes over TCP meanwhile. objrun sets it.
 
+*OBJD_RDMA_WAIT_MS*
+	With *transport* = auto, how long the first reads from a node wait for its RDMA path before they use TCP. With 0 they
+	wait until the path is up or has failed, which can take seconds. Default: 100.
+
+*NCCL_IB_TC*, *NCCL_IB_SL*, *NCCL_CONF_FILE*
+	They give the defaults of *rdma_traffic_class* and *rdma_service_level*; see *objd.conf*(5).
+
 *OBJD_WARNING_SOCKET*
 	The path of a Unix datagram socket, set by *objrun*(1) and by Python's objd.start(). With transport = auto on a host
 	that has an RDMA device, objd sends one text there when it first has to read over TCP. It has the cause and the fix.

@@ -341,9 +341,14 @@ Lists
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
 	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the
 	start, or whose device is absent, as soon as it is up. *all* means the cards that are there at the start,
-	or else the first that comes; those slower than the fastest are spares. Empty: all of the fastest ports, as
+	or else the first that comes; those slower than the fastest are spares. Empty or *auto*: all of the fastest ports, as
 	far as the limit of locked memory allows, and the port of *listen* as a spare. InfiniBand goes before RoCE of
 	the same speed. The port with the address of *listen* is the first, and then the lowest PCI address. Default: empty.
+
+	Letter case does not matter. A name that no device has is a prefix, such as _mlx5_, but _mlx5_1_ never
+	means _mlx5_10_. A name may have a shell's wildcards, as in mlx5\_[0-3]. A list that begins with ^
+	means all ports except those, as in NCCL_IB_HCA. These forms choose among the cards as *all* does.
+	objd refuses the name of a network interface, an address, and *off*; *transport* = ucx turns RDMA off.
 
 *rdma_address* = _SUBNET_
 	objd uses only RoCE addresses in this subnet, such as _10.1.0.0/16_, and prefers a port that has one.
@@ -354,12 +359,16 @@ Lists
 	*auto* takes the first key of the port with full membership. Default: auto.
 
 *rdma_service_level* = _NUMBER_
-	The InfiniBand service level, 0 to 15. On RoCE it is the Ethernet priority, 0 to 7. Default: 0.
+	The InfiniBand service level, 0 to 15. On RoCE it is the Ethernet priority, 0 to 7, which the driver
+	irdma ignores. *auto* takes the site's NCCL_IB_SL, or else its UCX_IB_SL, or else 0. objd looks for
+	them in its environment, then in $NCCL_CONF_FILE or else ~/.nccl.conf, and then in /etc/nccl.conf.
+	Default: auto.
 
 *rdma_traffic_class* = _NUMBER_
 	The traffic class of RoCEv2 packets, 0 to 255: the DSCP times four. On a network with priority flow
 	control it must name the lossless class. *auto* takes the class that is set for the port in
-	sysfs, or else NCCL_IB_TC or UCX_IB_TRAFFIC_CLASS of objd's environment, or else 0. Default: auto.
+	sysfs, or else NCCL_IB_TC or UCX_IB_TRAFFIC_CLASS from the same places as the service level, or else 0.
+	Default: auto.
 
 *rdma_relaxed_ordering* = _BOOL_
 	Lets the card reorder its PCIe accesses to the arena, which is faster on many hosts. Default: true.
@@ -374,7 +383,8 @@ Lists
 	*verbs_mtu_lowered*; the setting saves them. Default: auto.
 
 *rdma_timeout* = _EXPONENT_
-	A queue pair resends after 4.096 us times two to this power, 8 to 22. Default: 16, which is 0.27 s.
+	A queue pair resends after 4.096 us times two to this power, 8 to 22. The drivers irdma and erdma ignore
+	it. Default: 16, which is 0.27 s.
 
 *rdma_retries* = _COUNT_
 	How often a queue pair resends before it fails, 0 to 7. Soft-RoCE takes 7 as "for ever". Default: 6.

@@ -13,7 +13,7 @@
 static const char *const counter_names[COUNTERS] = {
 	"bytes", "reads", "doorbells", "failed_reads", "open_reads", "open_reads_max", "waits",
 	"registered_bytes", "relaxed_bytes", "registrations", "pinned_bytes", "devices", "pairs",
-	"pairs_made", "sends",
+	"pairs_made", "sends", "routes", "traffic_classes", "service_levels",
 };
 
 static const char *const condition_names[CONDITIONS] = {

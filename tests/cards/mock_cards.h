@@ -36,6 +36,8 @@ extern "C" {
  *   registered_bytes, relaxed_bytes, registrations   all that it has ever registered
  *   pinned_bytes, devices, pairs   what it has now
  *   pairs_made, sends
+ *   routes                    its queue pairs that have got a partner
+ *   traffic_classes, service_levels   the sums over those
  */
 int64_t mock_cards_count(pid_t pid, const char *name);
 int64_t mock_cards_bytes(pid_t pid, int card);

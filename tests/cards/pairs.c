@@ -72,6 +72,9 @@ static int start_receiving(struct pair *pair, const struct ibv_qp_attr *to)
 		return ENODATA;
 	if (condition_of(own_process(), FOREIGN_GIDS))
 		return ENODEV;
+	count(ROUTES, 1);
+	count(TRAFFIC_CLASSES, to->ah_attr.grh.traffic_class);
+	count(SERVICE_LEVELS, to->ah_attr.sl);
 	pair->partner_gid = to->ah_attr.grh.dgid;
 	pair->shared->gid = own.gid;
 	pair->shared->partner = to->dest_qp_num;

@@ -9,7 +9,6 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <cstring>
 #include <tuple>
 #include <utility>
@@ -17,11 +16,11 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "base/parse.hh"
 #include "fabric/verbs/device/device_list.hh"
 #include "fabric/verbs/device/device_info.hh"
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/queue_states.hh"
+#include "fabric/verbs/device/site_settings.hh"
 #include "fabric/verbs/device/status.hh"
 #include "fabric/verbs/device/rdma_core.hh"
 
@@ -52,26 +51,13 @@ std::optional<Result<void>> take_outcome(QueuePairs::Outcome& outcome) {
 }  // namespace
 
 AdapterOptions adapter_options(const PortSettings& settings) {
+  const SiteSettings site = SiteSettings::read();
   return {.timeout_exponent = static_cast<uint8_t>(settings.timeout_exponent),
           .retries = static_cast<uint8_t>(settings.retries),
           .mtu_bytes_max = settings.mtu_bytes_max,
           .traffic_class = settings.traffic_class,
-          .site_traffic_class = site_traffic_class(),
-          .service_level = static_cast<uint8_t>(settings.service_level)};
-}
-
-uint8_t site_traffic_class() {
-  for (const char* const name : {"NCCL_IB_TC", "UCX_IB_TRAFFIC_CLASS"}) {
-    const char* const text = std::getenv(name);
-    if (text == nullptr) continue;
-    // NCCL also takes hexadecimal numbers and -1, and UCX takes "auto".
-    char* end = nullptr;
-    const long number = std::strtol(text, &end, 0);
-    if (end != text && trimmed(end).empty() && number >= 0 && number <= UINT8_MAX) {
-      return static_cast<uint8_t>(number);
-    }
-  }
-  return 0;
+          .site_traffic_class = site.traffic_class.value_or(0),
+          .service_level = settings.service_level.value_or(site.service_level.value_or(0))};
 }
 
 // ---- queues -------------------------------------------------------------------------------------

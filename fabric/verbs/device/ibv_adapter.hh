@@ -44,10 +44,8 @@ struct AdapterOptions {
   uint32_t completions_max = CompletionQueues::kEntriesMax;  // of one completion queue
 };
 
+// With the SiteSettings for what `settings` leave open.
 AdapterOptions adapter_options(const PortSettings& settings);
-
-// The class that the environment gives NCCL, or else UCX; otherwise 0.
-uint8_t site_traffic_class();
 
 // Memory of this process that the device may reach. All start on a page and outlive the adapter.
 // An adapter without any only sends.

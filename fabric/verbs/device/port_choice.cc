@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/verbs/device/port_choice.hh"
 
+#include <fnmatch.h>
+
 #include <algorithm>
+#include <cctype>
 #include <cstdio>
 #include <string_view>
 #include <tuple>
@@ -60,12 +63,52 @@ uint64_t link_speed(const Candidate& candidate) {
   return port.is_active || port.awaits_subnet_manager ? port.bits_per_s : 0;
 }
 
-// The ports of supported devices, best first.
+constexpr std::string_view kAnyCard = "all";
+
+// One item of rdma_device.
+class PortPattern {
+ public:
+  // A name that no device has is a prefix. It ends with its number: while mlx5_1 is absent, it must
+  // not stand for mlx5_10.
+  PortPattern(const std::string& name, std::span<const DeviceInfo> devices)
+      : device_(name.substr(0, name.find(':'))), port_(name.substr(device_.size())) {
+    if (lower_case(device_) == kAnyCard) device_ = "*";
+    if (device_.empty() || device_.find_first_of("*?[") != std::string::npos) return;
+    is_whole_name_ = is_among(devices);
+    if (is_whole_name_) return;
+    device_ += std::isdigit(static_cast<uint8_t>(device_.back())) != 0 ? "[!0-9]*" : "*";
+  }
+
+  bool is_whole_name() const { return is_whole_name_; }
+  bool is_among(std::span<const DeviceInfo> devices) const {
+    return std::ranges::any_of(devices, [this](const DeviceInfo& each) { return matches(each); });
+  }
+  bool matches(const Candidate& candidate) const {
+    return matches(*candidate.device) && (port_.empty() || name_of(candidate).ends_with(port_));
+  }
+
+ private:
+  bool matches(const DeviceInfo& device) const {
+    return ::fnmatch(device_.c_str(), device.name.c_str(), FNM_CASEFOLD) == 0;
+  }
+
+  std::string device_;  // for fnmatch(3)
+  std::string port_;    // with its colon; empty: any
+  bool is_whole_name_ = false;
+};
+
+bool excludes(const PortWishes& wishes) { return wishes.devices.starts_with('^'); }
+
+// The ports of supported devices that are not excluded, best first.
 std::vector<Candidate> ranked_ports(std::span<const DeviceInfo> devices, const PortWishes& wishes) {
   std::vector<Candidate> all = candidates_of(devices);
   std::erase_if(all, [](const Candidate& candidate) {
     return candidate.device->family != DeviceFamily::kInfinibandOrRoce;
   });
+  for (const std::string& name : split_list(excludes(wishes) ? wishes.devices.substr(1) : "")) {
+    const PortPattern pattern(name, devices);
+    std::erase_if(all, [&](const Candidate& candidate) { return pattern.matches(candidate); });
+  }
   std::ranges::stable_sort(all, std::greater(), [&](const Candidate& candidate) {
     const bool is_ethernet = candidate.port->is_ethernet;
     // Each of these two settings says which kind of network is meant.
@@ -111,8 +154,6 @@ std::string all_of(std::span<const DeviceInfo> devices, const PortWishes& wishes
   return text;
 }
 
-constexpr std::string_view kAnyCard = "all";
-
 // Drivers load in the background, so a card may come after objd.
 ChosenPort absent_port(const std::string& name, std::span<const DeviceInfo> devices,
                        const PortWishes& wishes) {
@@ -120,10 +161,6 @@ ChosenPort absent_port(const std::string& name, std::span<const DeviceInfo> devi
           .obstacle = "no usable port of that name; " + all_of(devices, wishes),
           .is_replaceable = wishes.devices.empty(),
           .wishes = wishes};
-}
-
-bool is_called(const Candidate& candidate, std::string_view name) {
-  return name == kAnyCard || name == candidate.device->name || name == name_of(candidate);
 }
 
 // Null: there is none. `ports` are ranked.
@@ -214,8 +251,11 @@ std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const Po
 }
 
 // A port without a link may get a fast one.
-void make_slower_ports_spares(std::span<const Candidate> ports, const PortWishes& wishes,
+void make_slower_ports_spares(std::vector<Candidate> ports, const PortWishes& wishes,
                               std::vector<ChosenPort>& result) {
+  std::erase_if(ports, [&](const Candidate& each) {
+    return std::ranges::count(result, name_of(each), &ChosenPort::name) == 0;
+  });
   const uint64_t fastest = fastest_ready(ports, wishes);
   for (ChosenPort& port : result) port.is_spare = port.has_link && port.bits_per_s < fastest;
 }
@@ -286,27 +326,27 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     return default_ports(ports, wishes);
   }
   std::vector<ChosenPort> result;
-  for (const std::string& name : split_list(wishes.devices)) {
+  bool has_spares = false;
+  for (const std::string& name : split_list(excludes(wishes) ? kAnyCard : wishes.devices)) {
+    const PortPattern pattern(name, devices);
     bool is_there = false;
     for (const Candidate& candidate : ports) {
-      if (!is_called(candidate, name)) continue;
+      if (!pattern.matches(candidate)) continue;
+      has_spares |= !pattern.is_whole_name();
       is_there = true;
       if (std::ranges::count(result, name_of(candidate), &ChosenPort::name) == 0) {
         result.push_back(chosen(candidate, wishes));
       }
     }
-    const std::string device = name.substr(0, name.find(':'));
-    const bool is_absent = name == kAnyCard
-                               ? devices.empty()
-                               : std::ranges::count(devices, device, &DeviceInfo::name) == 0;
-    if (is_absent) {
+    // The excluded cards may have come first.
+    if (!pattern.is_among(devices) || (excludes(wishes) && !is_there)) {
       result.push_back(absent_port(name, devices, wishes));
     } else if (!is_there) {
       return std::unexpected("rdma_device = " + name + ": no usable port of that name; " +
                              all_of(devices, wishes));
     }
   }
-  if (wishes.devices == kAnyCard) make_slower_ports_spares(ports, wishes, result);
+  if (has_spares) make_slower_ports_spares(ports, wishes, result);
   // Usable ports first. Those that must be waited for take the places that are left.
   const auto waiting =
       std::ranges::stable_partition(result, [](auto& port) { return port.obstacle.empty(); });
@@ -324,9 +364,10 @@ std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> 
   std::optional<ChosenPort> other;
   std::string why = port.is_absent() ? all_of(devices, wishes) : "the device is gone";
   const std::vector<Candidate> ports = ranked_ports(devices, wishes);
+  const PortPattern awaited(port.name(), devices);
   for (const Candidate& candidate : ports) {
     ChosenPort now = chosen(candidate, wishes);
-    if (is_called(candidate, port.name())) {
+    if (port.is_absent() ? awaited.matches(candidate) : now.name() == port.name()) {
       if (port.is_further) now.obstacle = further_obstacle(candidate, port, ports);
       if (now.obstacle.empty()) return now;
       why = now.obstacle;

@@ -20,7 +20,8 @@ struct PortName {
 };
 
 struct PortWishes {
-  // "mlx5_0", "mlx5_0:1", several with commas, "all"; empty: the fastest ports.
+  // "mlx5_0", "mlx5_0:1", the prefix "mlx5", the pattern "mlx5_[0-3]" or "all", in any case, and
+  // several with commas. After a leading "^": all but those. Empty: the fastest ports.
   std::string devices;
   // The address of `listen`. Among equal ports the one that has it comes first.
   std::optional<Gid> address;
@@ -60,8 +61,8 @@ inline constexpr size_t kPortsMax = 16;
 //  - the further ports of its link layer that are as fast, or have no link yet;
 //  - a spare: the port with the address, which all nodes are likely to reach, or else a port that
 //    is ready while the fastest is not.
-// With "all", ports that are slower than the fastest ready one are spares. On failure: a sentence
-// that names each candidate with what is wrong with it.
+// Unless each device is named in full, ports that are slower than the fastest ready one are spares.
+// On failure: a sentence that names each candidate with what is wrong with it.
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes);
 

@@ -15,6 +15,7 @@ gtest_programs += {
     'read_window',
     'record_loans',
     'reopening',
+    'site_settings',
     'verbs_reads',
   ],
   'sources': files('fake_libibverbs.cc'),

@@ -124,6 +124,41 @@ TEST(PortChoice, takes_the_ports_that_are_named) {
   EXPECT_EQ(chosen("all"), (std::vector<std::string>{"a:1", "a:2", "b:1"}));
 }
 
+TEST(PortChoice, takes_prefixes_patterns_and_exclusions_in_any_case) {
+  const DeviceInfo devices[] = {device("mlx5_0", {active(1, "10.0.0.1"), active(2, "10.0.1.1")}),
+                                device("mlx5_0v1", {active(1, "10.1.0.1")}),
+                                device("mlx5_10", {active(1, "10.2.0.1")}),
+                                device("mlx5_bond_0", {active(1, "10.3.0.1", 25)})};
+  const auto chosen = [&](const char* wish) {
+    std::string text;
+    for (const auto ports = choose_ports(devices, {wish, {}});
+         const ChosenPort& port : ports.value()) {
+      text += port.name() + (port.is_spare ? "(spare) " : " ");
+    }
+    return text;
+  };
+  for (const char* wish : {"ALL", "mlx5", "mlx", "MLX5_", "mlx5_*", "*", "^bnxt"}) {
+    EXPECT_EQ(chosen(wish), "mlx5_0:1 mlx5_0:2 mlx5_0v1:1 mlx5_10:1 mlx5_bond_0:1(spare) ") << wish;
+  }
+  EXPECT_EQ(chosen("MLX5_0"), "mlx5_0:1 mlx5_0:2 ");
+  EXPECT_EQ(chosen("mlx5:2"), "mlx5_0:2 ");
+  EXPECT_EQ(chosen("mlx5_[0-3]"), "mlx5_0:1 mlx5_0:2 ");
+  EXPECT_EQ(chosen("mlx5_bond"), "mlx5_bond_0:1 ");
+  EXPECT_EQ(chosen("mlx5_10,mlx5_bond_0"), "mlx5_10:1 mlx5_bond_0:1 ");
+  EXPECT_EQ(chosen("^mlx5_bond,mlx5_0:1"), "mlx5_0:2 mlx5_0v1:1 mlx5_10:1 ");
+  EXPECT_EQ(chosen("mlx5_1"), "mlx5_1 ") << "it is awaited";
+}
+
+TEST(PortChoice, awaits_a_card_of_a_prefix_or_one_that_is_not_excluded) {
+  const DeviceInfo early[] = {device("irdma0", {active(1, "10.0.0.1")})};
+  const DeviceInfo late[] = {early[0], device("mlx5_0", {active(1, "10.1.0.1")})};
+  for (const char* wish : {"mlx5", "^irdma"}) {
+    const ChosenPort awaited = choose_ports(early, {wish, {}}).value().at(0);
+    EXPECT_FALSE(choose_again(early, awaited).has_value()) << wish;
+    EXPECT_EQ(choose_again(late, awaited).value().name(), "mlx5_0:1") << wish;
+  }
+}
+
 TEST(PortChoice, replaces_a_port_that_is_gone_only_if_nobody_named_it_and_by_no_slower_one) {
   const DeviceInfo before[] = {device("mlx5_0", {active(1, "10.1.0.7")})};
   const DeviceInfo equal[] = {device("mlx5_1", {active(1, "10.1.0.7")})};
@@ -234,6 +269,18 @@ TEST(PortMatch, spreads_lanes_over_the_ports_of_each_subnet_and_over_routed_ones
   EXPECT_THAT(
       ports_for({facts("10.1.0.254", 31), facts("10.1.1.0", 31)}, {"10.1.0.8", "10.1.0.10"}),
       testing::ElementsAre(0, 1));
+}
+
+TEST(PortMatch, gives_each_usable_port_before_the_second_address_of_any) {
+  AdapterFacts both = facts("10.1.0.7");
+  both.gids.push_back(ipv4("10.1.1.7", 2));
+  const AdapterFacts other = facts("10.2.0.7");
+  const OwnerPort ports[] = {{&both, true}, {&other, false}, {&other, true}};
+  OfferedLane lane = reader("10.1.0.8");
+  for (const char* address : {"10.1.0.7", "10.2.0.7", "10.1.1.7", "10.1.0.7"}) {
+    EXPECT_EQ(match_port(ports, lane)->gid.gid, *gid_of_address(address)) << address;
+    lane.choice++;
+  }
 }
 
 TEST(PortMatch, has_none_of_another_kind_and_leaves_lost_ports_out) {

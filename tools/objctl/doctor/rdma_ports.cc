@@ -8,6 +8,7 @@
 #include "fabric/verbs/device/locked_memory.hh"
 #include "fabric/verbs/device/gid.hh"
 #include "fabric/verbs/device/port_choice.hh"
+#include "fabric/verbs/device/site_settings.hh"
 #include "tools/objctl/doctor/gathering.hh"
 
 namespace objctl {
@@ -21,7 +22,13 @@ std::string link_of(const PortInfo& port) {
   std::string text =
       fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
                   static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
-  if (port.traffic_class) text += fmt::format(", traffic class {}", *port.traffic_class);
+  const auto site = obj::verbs::SiteSettings::read();
+  if (port.traffic_class) {
+    text += fmt::format(", traffic class {}", *port.traffic_class);
+  } else if (port.is_ethernet && site.traffic_class) {
+    text += fmt::format(", the site's traffic class {}", *site.traffic_class);
+  }
+  if (site.service_level) text += fmt::format(", the site's service level {}", *site.service_level);
   const char* label = ", partitions";
   for (const uint16_t pkey : port.pkeys) {
     if (obj::verbs::partition_of(pkey) == 0) continue;
