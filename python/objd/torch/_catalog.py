@@ -16,6 +16,7 @@ from objd._calls import _batches, _writes
 from objd._core import Id, Pin
 from objd._errors import Error, ExistsError, RangeError
 from objd._reads import _ranges
+from objd._reads._lookup import Presence
 from objd._reads._value_reads import Copy
 from objd._store import Store
 from objd._values import _encoding
@@ -38,20 +39,17 @@ class Writer:
         self._metadata_bytes = 0
         self._kinds, self._sizes, self._versions = (array.array(code) for code in "IQQ")
 
-    def put(self, samples: dict[str, Any]) -> None:
+    def put(self, keys: list[str], samples: _writes.Items) -> None:
         self._store._write(_writes.puts(samples, self._encode, self._timeout, None, False,
                                         self._scope, None, False, self._replicas, False), False)
-        for found in self._store.lookup(samples, _SECONDS):
+        for found in self._store.lookup(keys, _SECONDS):
             self._sizes.append(found.size)
             self._versions.append(found.version)
 
     def add_stored(self, keys: list[str]) -> None:
         """Like put(), for samples that exist."""
         found = self._store.lookup(keys)
-        read = _ranges.Read(self._timeout, False, True, False, [each.version for each in found],
-                            in_metadata=True)
-        ranges = [(key, 0, each.metadata_size) for key, each in zip(keys, found)]
-        stored = _ranges.run(self._store, read.as_bytes(ranges))
+        stored = _read_metadata(self._store, keys, found, self._timeout)
         for key, each, metadata in zip(keys, found, stored):
             self._add_metadata(Id.from_name(key), metadata)
             self._sizes.append(each.size)
@@ -94,6 +92,22 @@ class Catalog:
         except (ExistsError, RangeError):
             return _batches.pin_all(store, tuple(keys), ...)
         return cast(list[Pin], copies)
+
+
+def read_sample(store: Store, key: str, found: Presence, timeout: float) -> Any:
+    """Reads one sample without a catalog. Its tensors stay on the host."""
+    [metadata] = _read_metadata(store, [key], [found], timeout)
+    copy = Copy(Id.from_name(key), found.size, metadata)
+    store.read_ranges_into([(key, 0, copy)], timeout, if_exists=True, if_version=found.version)
+    return _encoding.decode(cast(Pin, copy), True, device="cpu")
+
+
+def _read_metadata(store: Store, keys: list[str], found: list[Presence],
+                   timeout: float) -> list[bytes]:
+    read = _ranges.Read(timeout, False, True, False, [each.version for each in found],
+                        in_metadata=True)
+    ranges = [(key, 0, each.metadata_size) for key, each in zip(keys, found)]
+    return cast(list[bytes], _ranges.run(store, read.as_bytes(ranges)))
 
 
 def read_if_needed(store: Store, key: str) -> Catalog | None:

@@ -33,8 +33,9 @@ class Dataset(torch.utils.data.Dataset):
                  timeout: float | None = 3600.0) -> None:
         """`Dataset(name, source)` works too. `replicas` is as for Store.put().
 
-        A source must not reuse a buffer for its samples, since they are put in batches. Each put
-        waits `timeout` for room, but 1 to 60 s.
+        Raises ValueError if the name has another number of samples than the source, or another
+        first, middle or last one. The samples of a random source are not compared. Each put waits
+        `timeout` for room, but 1 to 60 s.
         """
         if source is None and isinstance(store, (str, os.PathLike)) and not isinstance(
                 name, (str, bytes, os.PathLike, EllipsisType, type(None))):

@@ -9,18 +9,22 @@ import copy
 import hashlib
 import logging
 import os
+import sys
 import time
 import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+import torch
+
 from objd import _keeper, _reports
 from objd._calls._batches import Deadline
+from objd._calls._writes import Items
 from objd._errors import (
     Error, ExistsError, LostError, NotFoundError, NotFoundInTimeError, ReadOnlyError, TimedOutError,
     UnavailableError)
 from objd._store import Store
-from objd.torch import _catalog
+from objd.torch import _catalog, _source_check
 
 _LOAD_BATCH = 256
 _POLL_SECONDS = 0.25
@@ -29,8 +33,16 @@ _PUT_SECONDS_MIN, _PUT_SECONDS_MAX = 1.0, 60.0
 # Each process looks up so many samples itself. A larger data set is checked under the claim.
 _LOOKUP_BATCH = 16384
 _LOOKUP_SECONDS = 2.0  # a lookup of a silent node's object takes its whole timeout
+_SAMPLE_SECONDS = 60.0  # for the read of a sample that is compared
 
 _log = logging.getLogger("objd")
+
+
+def _samples(source: Sequence[Any], batch: dict[str, int]) -> Items:
+    """Returns an iterator, whose items a put copies, unless the source cannot reuse a buffer."""
+    items = ((key, source[index]) for key, index in batch.items())
+    arrays = (getattr(sys.modules.get("numpy"), name, None) for name in ("ndarray", "memmap"))
+    return dict(items) if type(source) in (list, tuple, torch.Tensor, *arrays) else items
 
 
 class Load:
@@ -40,6 +52,7 @@ class Load:
         self.member = copy.copy(store)
         self._name = name
         self._replicas = replicas
+        self._is_source_checked = False  # whether the samples are known to be the source's
         self._deadline = Deadline(timeout)
         self._seconds = min(max(self._deadline.left(), _PUT_SECONDS_MIN), _PUT_SECONDS_MAX)
         digest = hashlib.sha256(ascii((os.geteuid(), name)).encode()).hexdigest()
@@ -49,11 +62,14 @@ class Load:
         """Returns the number of samples."""
         while True:
             length = self._complete(source)
+            if source is not None and not self._is_source_checked:
+                self._check_source(source, range(length))
             with contextlib.suppress(NotFoundError):  # its last job has ended just now
                 self._join()
                 return length
 
     def _complete(self, source: Sequence[Any] | None) -> int:
+        self._is_source_checked = False
         checked = self._version("samples/checked")
         while True:
             length = self._length(source)
@@ -90,13 +106,31 @@ class Load:
                     raise
                 time.sleep(_POLL_SECONDS)
         if length is not None and source is not None and len(source) != length:
-            raise ValueError(f"the data set {self._name!r} has {length} samples, but the source "
-                             f"has {len(source)}: use another name, or delete() the old one")
+            raise self._mismatch(f"has {length} samples, but the source has {len(source)}")
         return length
+
+    def _check_source(self, source: Sequence[Any], indices: Sequence[int]) -> None:
+        """Raises if the first, the middle or the last of these samples is not the source's."""
+        places = {0, len(indices) // 2, len(indices) - 1} if indices else set()
+        chosen = {self._key(indices[place]): indices[place] for place in sorted(places)}
+        stored = {}
+        for (key, index), found in zip(chosen.items(), self.member.lookup(chosen, _LOOKUP_SECONDS)):
+            if found.exists:
+                with contextlib.suppress(NotFoundError, ExistsError):  # lost or put again just now
+                    stored[index] = _catalog.read_sample(self.member, key, found, _SAMPLE_SECONDS)
+        if (changed := _source_check.find_change(source, stored)) is not None:
+            raise self._mismatch(f"has another sample at {changed} than the source")
+
+    def _mismatch(self, text: str) -> ValueError:
+        return ValueError(f"the data set {self._name!r} {text}: use another name, or open it "
+                          "without a source and delete() it")
+
+    def _key(self, index: int) -> str:
+        return f"{self._name}/samples/{index}"
 
     def _batches(self, indices: Sequence[int], size: int) -> Iterator[dict[str, int]]:
         for start in range(0, len(indices), size):
-            yield {f"{self._name}/samples/{index}": index for index in indices[start:start + size]}
+            yield {self._key(index): index for index in indices[start:start + size]}
 
     def _lost(self, length: int) -> list[int]:
         """Includes the samples of silent nodes, since a job restarts before those count as lost."""
@@ -124,6 +158,7 @@ class Load:
                     self._load(source, self._new_scope())
                 else:
                     self._repair(source, self._stored_scope())
+                self._is_source_checked = True
             finally:
                 with contextlib.suppress(Error):  # objd ends it too, but a silent node delays that
                     claim.end()
@@ -146,7 +181,7 @@ class Load:
         try:
             writer = _catalog.Writer(store, scope, self._replicas, self._seconds)
             for batch in self._batches(range(len(source)), _LOAD_BATCH):
-                writer.put({key: source[index] for key, index in batch.items()})
+                writer.put(list(batch), _samples(source, batch))
             writer.finish(f"{name}/samples/catalog")
             self._note_check(len(source), scope)
         except BaseException:
@@ -157,14 +192,17 @@ class Load:
                   exclusive=True, timeout=self._seconds)
 
     def _repair(self, source: Sequence[Any], scope: str) -> None:
-        if lost := self._lost(len(source)):
+        lost = self._lost(len(source))
+        # The samples of a changed source must not join the old ones.
+        indices = range(len(source))
+        self._check_source(source, sorted({*indices}.difference(lost)) if lost else indices)
+        if lost:
             _log.warning("%d samples of %r are lost or out of reach, and are put again", len(lost),
                          self._name)
             _reports.warn_of_few_nodes(self.member, self._name, self._replicas)
             for batch in self._batches(lost, _LOAD_BATCH):
-                self.member.put_many({key: source[index] for key, index in batch.items()},
-                                     scope=scope, replicas=self._replicas, replace=True,
-                                     timeout=self._seconds)
+                self.member.put_many(_samples(source, batch), scope=scope, replicas=self._replicas,
+                                     replace=True, timeout=self._seconds)
             with contextlib.suppress(Error):  # readers notice an outdated catalog
                 writer = _catalog.Writer(self.member, scope, self._replicas, self._seconds)
                 for batch in self._batches(range(len(source)), _LOOKUP_BATCH):

@@ -27,7 +27,8 @@ def test_a_restart_puts_the_samples_of_a_dead_node_again_once(monkeypatch, is_la
         ranks = [Background(lambda node=node: Dataset(node, "set", source))
                  for node in (first, second, second)]
         assert [list(each.result()) for each in ranks] == [list(range(40))] * 3
-        assert source.reads == (30 if was_read else 40)
+        compared = 3 * 3 if was_read else 2 * 3  # the rank that repairs finds only survivors
+        assert source.reads == (30 if was_read else 40) + compared
 
 
 def test_a_repaired_data_set_is_still_read_without_copies():

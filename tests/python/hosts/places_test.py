@@ -15,6 +15,7 @@ from objd.fsspec import FileSystem
 from objd.kv import PrefixCache
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from objd.zarr import ZarrStore
+from stand_ins import Counted
 from support import DEADLINE, MIB, private_nodes, wait_until
 
 pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
@@ -57,7 +58,7 @@ def place(request, stores):
 
 def test_a_checkpoint(place, tmp_path):
     dcp.save({"w": TABLE, "turned": TABLE, "step": 7},
-             storage_writer=CheckpointWriter(place.writer, place.name))
+             storage_writer=CheckpointWriter(place.writer, place.name, replicas=1))
     place.settle()
     reader = CheckpointReader(place.reader, place.name)
     assert reader.exists() and reader.checkpoints()[0].copies == 1
@@ -71,7 +72,7 @@ def test_a_checkpoint(place, tmp_path):
 
 def test_a_checkpoint_that_is_larger_than_memory(stores):
     state = {str(number): torch.full((MIB // 4,), float(number)) for number in range(48)}
-    dcp.save(state, storage_writer=CheckpointWriter(stores[0], "large"))
+    dcp.save(state, storage_writer=CheckpointWriter(stores[0], "large", replicas=1))
     for store in stores:
         target = {name: torch.zeros(MIB // 4) for name in state}
         dcp.load(target, storage_reader=CheckpointReader(store, "large"))
@@ -79,11 +80,13 @@ def test_a_checkpoint_that_is_larger_than_memory(stores):
     CheckpointWriter(stores[0], "large").delete()
 
 
-@pytest.mark.parametrize("source", [None, [None] * 50])
-def test_a_data_set(place, source):
+@pytest.mark.parametrize("has_source", [False, True])
+def test_a_data_set(place, has_source):
+    source = Counted(TABLE[:50])
     Dataset(place.writer, place.name, list(TABLE[:50]))
     place.settle()
-    samples = Dataset(place.reader, place.name, source, timeout=0)
+    samples = Dataset(place.reader, place.name, source if has_source else None, timeout=0)
+    assert source.reads == 3 * has_source  # they are compared, and none is put again
     assert torch.equal(samples[49], TABLE[49])
     assert torch.equal(torch.cat(list(torch.utils.data.DataLoader(samples, 16))), TABLE[:50])
 

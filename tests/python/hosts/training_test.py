@@ -93,7 +93,7 @@ def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
     source.reads, source.fails_at = 0, None
     makers = [Background(lambda: Dataset(store, "set", source)) for _ in range(3)]
     samples = [maker.result() for maker in makers]
-    assert source.reads == 600 and [len(each) for each in samples] == [600] * 3
+    assert source.reads == 600 + 2 * 3 and [len(each) for each in samples] == [600] * 3
     assert samples[0][-1].add_(1)[0] == 600 and samples[1].__getitems__([599, 2])[0][0] == 599
     with pytest.raises(IndexError):
         samples[0][600]

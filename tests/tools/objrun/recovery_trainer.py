@@ -23,13 +23,13 @@ DIVERGING_RATE = 20.0
 
 class Source:
     """Has so many samples that the last steps need some which no rank has read before."""
-    was_read = False
+    reads = 0
 
     def __len__(self):
         return 256
 
     def __getitem__(self, index):
-        self.was_read = True
+        self.reads += 1
         point = torch.randn(16, generator=torch.Generator().manual_seed(range(len(self))[index]))
         return point, point.flip(0).sin()
 
@@ -115,7 +115,8 @@ def work(attempt, until, detour=None, is_last=False):
         facts["diverged_loss"] = rank.loss.item()
         dcp.load(rank.state, storage_reader=CheckpointReader("run", step=good))
     train(rank, until)
-    report(f"report{attempt}", **facts, read_source=source.was_read, weights=rank.digest())
+    was_read = source.reads > 3  # a data set that exists compares three samples
+    report(f"report{attempt}", **facts, read_source=was_read, weights=rank.digest())
     # The other ranks wait in a collective, which fails when this one is killed.
     if not is_last and socket.gethostname() == "host2":
         signal.pause()
