@@ -84,7 +84,7 @@ def segments_sent(store: objd.Store) -> int:
 
 def save_on_all(stores: list[objd.Store]) -> None:
     """Takes the steps of PyTorch's save() for one rank on each node."""
-    writers = [objd.torch.CheckpointWriter(store, "run") for store in stores]
+    writers = [objd.torch.CheckpointWriter(store, "run", replicas=1) for store in stores]
     planners = [dcp.DefaultSavePlanner() for _ in stores]
     for rank, planner in enumerate(planners):
         planner.set_up_planner({f"shard{rank}": torch.ones(1024)}, is_coordinator=rank == 0)

@@ -30,7 +30,7 @@ def train(socket: str | None, mesh: Any, steps: int) -> None:
     for step in range(1, steps + 1):
         for layer in state.values():
             layer += 1  # stands for the optimizer
-        writer = objd.torch.CheckpointWriter(socket, "policy", step=step, keep=1)
+        writer = objd.torch.CheckpointWriter(socket, "policy", step=step, keep=1, replicas=1)
         dcp.save(state, storage_writer=writer, process_group=mesh.get_group())
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Trains a small model, saves each step to the store, and resumes from the last checkpoint.
 
-    torchrun --standalone --nproc-per-node 2 training.py --replicas 2 SOCKET SOCKET
+    torchrun --standalone --nproc-per-node 2 training.py SOCKET SOCKET
 
 Each rank uses one of the sockets, which stand for nodes. Without any, it uses its machine's daemon.
 """
@@ -20,7 +20,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default="run")
     parser.add_argument("--steps", type=int, default=6)
-    parser.add_argument("--replicas", type=int, default=1)
+    parser.add_argument("--replicas", type=int)
     parser.add_argument("sockets", nargs="*")
     options = parser.parse_args()
     dist.init_process_group("gloo")

@@ -51,6 +51,12 @@ def count_nodes(client: Client) -> int:
                for each in _report(client, _NODES)["nodes"])
 
 
+def has_silent_nodes(client: Client) -> bool:
+    """A restarted directory lists only the nodes that it has heard, but knows its members."""
+    return bool(_report(client, _NODE)["cluster"]["nodes_absent"]) or any(
+        each["status"] != "alive" for each in _report(client, _NODES)["nodes"])
+
+
 class Gaps(NamedTuple):
     """Which kept objects the listings of the cluster may lack."""
 

@@ -34,6 +34,7 @@ foreach name : ['__init__.py', '_async_store.py', '_base_store.py', '_core.pyi',
                 '_draft.py', '_errors.py', '_files.py', '_folders.py', '_fork.py', '_garbage.py',
                 '_keeper.py', '_losses.py',
                 '_moved.py', '_naming.py', '_orphans.py', '_rebuild.py', '_ref.py',
+                '_replicas.py',
                 '_reports.py', '_scope.py', '_store.py', '_streams.py', '_tcp_warning.py',
                 '_tensors.py', '_threads.py', 'fsspec.py', 'py.typed', 'ray.py', 'zarr.py']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,

@@ -10,6 +10,7 @@ import logging
 import operator
 import os
 import threading
+import traceback
 from typing import Any, NamedTuple
 
 import torch
@@ -20,6 +21,7 @@ from objd import _naming
 from objd._core import PutOptions
 from objd._errors import Error
 from objd._naming import Name, StoreLike
+from objd._replicas import Replicas
 from objd.torch import _planners
 from objd.torch._packs import Packer
 from objd.torch._saves import UNNUMBERED, Save, Saves, count_objects, give_up
@@ -33,10 +35,28 @@ def finished(value: object) -> Any:
     return future
 
 
+def check_id(checkpoint_id: str | os.PathLike[str] | None, name: str) -> None:
+    """`keep` and the choice of the newest checkpoint need all saves of a run under one name."""
+    if checkpoint_id and (given := os.fspath(checkpoint_id)) != name:
+        raise _refusal(f"checkpoint_id is {given!r}, but the storage has the name {name!r}: drop "
+                       "checkpoint_id, and pass step= to tell the saves of one name apart")
+
+
+def _refusal(text: str) -> ValueError:
+    """It is logged too, since a program may never look at the future of an async_save()."""
+    _log.error("%s", text)
+    return ValueError(text)
+
+
+def _is_called_by_async_save() -> bool:
+    """PyTorch tells a writer nothing about the thread or process that it has started for it."""
+    return any(frame.f_globals.get("__name__", "").startswith("torch.distributed.checkpoint._async")
+               for frame, _ in traceback.walk_stack(None))
+
+
 class _ThreadState(threading.local):
     staged: tuple[str, Save] | None = None  # as async_save() has started it in another thread
-    name: "tuple[CheckpointWriter, str] | None" = None  # from `checkpoint_id`
-    start: "tuple[CheckpointWriter, str, Save] | None" = None
+    start: "tuple[CheckpointWriter, Save] | None" = None
     order: "_Order | None" = None  # the last one that has reached this thread
     is_in_background = False  # whether this thread's save runs beside the training
 
@@ -54,6 +74,7 @@ class _Order:
 
     name: str
     save: Save
+    replicas: Replicas
     rank: int
     is_done: bool = False
 
@@ -95,23 +116,25 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
     """
 
     def __init__(self, store: StoreLike = None, name: Name = ..., *, step: int | None = None,
-                 keep: int = 2, replicas: int = 1, durable: bool = False,
+                 keep: int = 2, replicas: int | None = None, durable: bool = False,
                  timeout: float | None = 300.0, grace: float = 30.0) -> None:
         """`step` is the step of this writer's saves, so make a writer for each step.
 
         A save frees all but the newest `keep` checkpoints. One that is being loaded is freed after
-        that load. `replicas` and `durable` are as for Store.put(), and `timeout` is for each batch
-        of puts. What killed ranks have written is freed `grace` seconds after the last rank has
-        stopped writing.
+        that load. `timeout` is for each batch of puts. What killed ranks have written is freed
+        `grace` seconds after the last rank has stopped writing.
+
+        A checkpoint has two replicas, or one while only one node can take it. A number for
+        `replicas` is as for Store.put(), and so is `durable`.
         """
         staging.BlockingAsyncStager.__init__(self)
         store, name = _naming.store_and_name(store, name, "a checkpoint")
         if operator.index(keep) < 1:
             raise ValueError(f"keep is {keep}: keep at least one checkpoint")
-        PutOptions(name, None, False, None, None, False, replicas)  # validates the options now
+        if replicas is not None:
+            PutOptions(name, None, False, None, None, False, replicas)  # validates it now
         self._saves = Saves(store, name, timeout, keep, replicas, durable, grace)
         self._step = None if step is None else operator.index(step)
-        self._has_warned = False
         self._made = Save.start()
 
     def delete(self) -> None:
@@ -119,16 +142,7 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         self._saves.delete()
 
     def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
-        """A `checkpoint_id` replaces the name, as it replaces the path of PyTorch's own writer."""
-        if not checkpoint_id:
-            return
-        _thread.name = self, (name := os.fspath(checkpoint_id))
-        if name != self._saves.name and not self._has_warned:
-            self._has_warned = True
-            _log.warning("checkpoint_id replaces the writer's name %r by %r, so `keep` and readers "
-                         "take each id by itself: pass step= to number the saves of one name",
-                         self._saves.name, name)
-        self._saves = self._of(name)
+        check_id(checkpoint_id, self._saves.name)
 
     @classmethod
     def validate_checkpoint_id(cls, checkpoint_id: str | os.PathLike[str]) -> bool:
@@ -150,9 +164,8 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
 
     def storage_meta(self) -> None:
         """This is the first call of each save, before any of the planner's."""
-        name = _thread.name[1] if _thread.name and _thread.name[0] is self else self._saves.name
-        _thread.start = self, name, self._start(name)
-        _thread.name = _thread.staged = None
+        _thread.start = self, self._start()
+        _thread.staged = None
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
         if not is_coordinator:
@@ -165,9 +178,9 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
 
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         start, _thread.start = _thread.start, None
-        name, save = start[1:] if start and start[0] is self else (self._saves.name, Save.start())
-        save = self._of(name).plan(dataclasses.replace(save, step=self._step))
-        orders = [_Order(name, save, rank) for rank in range(len(plans))]
+        save = start[1] if start and start[0] is self else Save.start()
+        save, replicas = self._saves.plan(dataclasses.replace(save, step=self._step))
+        orders = [_Order(self._saves.name, save, replicas, rank) for rank in range(len(plans))]
         _thread.order = orders[0]  # nothing is pickled without a process group
         return [dataclasses.replace(plan, storage_data=order) for plan, order in zip(plans, orders)]
 
@@ -181,9 +194,8 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         order.is_done = True
         saves, results = self._of(order.name), []
         with saves.writing(order.save, _thread.is_in_background) as member:
-            packer = Packer(saves, order.save, order.rank, member)
-            is_lent = _planners.may_reuse(planner)
-            for item, data, dtype in _planners.resolve(planner, plan.items):
+            packer = Packer(saves, order.save, order.replicas, order.rank, member)
+            for item, data, dtype, is_lent in _planners.resolve(planner, plan.items):
                 written = _Written(*packer.add(data, is_lent), dtype if data.nbytes else None)
                 results.append(WriteResult(item.index, data.nbytes, written))
             packer.flush()
@@ -209,20 +221,24 @@ class CheckpointWriter(StorageWriter, staging.BlockingAsyncStager):
         except TypeError:
             give_up(saves.store, save)
             raise
-        saves.commit(save, dataclasses.replace(own, storage_data=places))
+        saves.commit(save, dataclasses.replace(own, storage_data=places), order.replicas)
         metadata.storage_data = places
 
-    def _start(self, name: str) -> Save:
+    def _start(self) -> Save:
         if _thread.staged:
             _thread.is_in_background = True
             staged_name, save = _thread.staged
-            return save if staged_name == name else dataclasses.replace(save, number=UNNUMBERED)
-        save, made = self._of(name).start(), self._made
-        _thread.is_in_background = (threading.current_thread().name.startswith("AsyncCheckpoint")
-                                    or save.process != made.process)
-        if self._step is None or not _thread.is_in_background:
+            is_own = staged_name == self._saves.name
+            return save if is_own else dataclasses.replace(save, number=UNNUMBERED)
+        save, made = self._saves.start(), self._made
+        _thread.is_in_background = _is_called_by_async_save()
+        if not _thread.is_in_background:
             return save
         # With another stager, the last sign of async_save() was the making of this step's writer.
+        if self._step is None:
+            raise _refusal(f"a save of {self._saves.name!r} with an async_stager could pass for "
+                           "newer than a later one: make a CheckpointWriter with step= for each "
+                           "save, or drop async_stager")
         return dataclasses.replace(save, process=made.process, monotonic_ns=made.monotonic_ns)
 
     def _of(self, name: str) -> Saves:

@@ -23,7 +23,7 @@ from objd._errors import Error, NotFoundError
 from objd._naming import Name, StoreLike
 from objd._store import Store
 from objd.torch import _export, _following, _planners, _tensor_reads
-from objd.torch._checkpoint import finished
+from objd.torch._checkpoint import check_id, finished
 from objd.torch._saves import Checkpoint, Save, Saves
 from objd.torch._shard_reads import ShardReads
 
@@ -157,8 +157,7 @@ class CheckpointReader(dcp.StorageReader):
             _export.to_safetensors(source, path, prefix, storage_options)
 
     def reset(self, checkpoint_id: str | os.PathLike[str] | None = None) -> None:
-        if checkpoint_id:
-            self._saves = dataclasses.replace(self._saves, name=os.fspath(checkpoint_id))
+        check_id(checkpoint_id, self._saves.name)
 
     @classmethod
     def validate_checkpoint_id(cls, checkpoint_id: str | os.PathLike[str]) -> bool:

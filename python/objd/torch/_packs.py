@@ -7,6 +7,7 @@ from objd import _reports, _tensors
 from objd._calls._batches import Deadline
 from objd._device._devices import as_integers
 from objd._errors import StoreFullError, TimedOutError, TooLargeError, UnavailableError
+from objd._replicas import Replicas, do_others_lack_room
 from objd._store import Store
 from objd.torch._saves import Save, Saves
 
@@ -20,6 +21,7 @@ _ALIGNMENT = 64
 # A put gets this long, and time for its bytes, before the packer asks whether room can come.
 _PATIENCE_SECONDS = 1.0
 _SLOW_BYTES_PER_SECOND = 50e6
+_OTHERS_SECONDS = 4.0  # for which other nodes may lack room while no save is leaving
 _USABLE_SHARE = 0.95  # of a node's memory; the rest may be scattered
 
 _Batch = dict[str, list[Any]]  # of memoryviews, and of tensors on a device
@@ -32,9 +34,11 @@ def _size(batch: _Batch) -> int:
 class Packer:
     """`member` is a member of the save's scope. The shards must not change until flush()."""
 
-    def __init__(self, saves: Saves, save: Save, rank: int, member: Store) -> None:
+    def __init__(self, saves: Saves, save: Save, replicas: Replicas, rank: int,
+                 member: Store) -> None:
         self._saves = saves
         self._save = save
+        self._replicas = replicas
         self._rank = rank
         self._member = member
         self._node = _reports.Node(member)
@@ -86,33 +90,44 @@ class Packer:
 
     def _put(self, batch: _Batch) -> None:
         """Puts in attempts that grow longer, and gives up when waiting cannot bring room."""
-        saves = self._saves
+        saves, replicas = self._saves, self._replicas
         deadline = Deadline(saves.timeout)
-        passes = saves.replicas + saves.durable
+        passes = replicas.count + saves.durable
         seconds = _PATIENCE_SECONDS + _size(batch) * passes / _SLOW_BYTES_PER_SECOND
         while batch:
             is_last, began = seconds >= deadline.left(), time.monotonic()
             outcomes = self._member.put_buffers(batch, return_exceptions=True,
+                                                replicas=replicas.count,
                                                 timeout=min(seconds, deadline.left()),
                                                 **saves.put_options(self._save))
             batch = {key: batch[key] for key, error in zip(batch, outcomes) if error is not None}
             if (error := next(filter(None, outcomes), None)) is None:
                 return
             if isinstance(error, StoreFullError) and not isinstance(error, TooLargeError):
-                if is_last or self._is_too_small(_size(batch)):
-                    raise StoreFullError(
-                        f"a save needs room beside the keep={saves.keep} checkpoints before it: "
-                        f"lower `keep`, or give objd more memory or storage. {error}", saves.name)
-            elif (is_last or not isinstance(error, (TimedOutError, UnavailableError))
-                  or time.monotonic() - began < seconds / 2):  # it did not fail for lack of time
+                if is_last or self._is_too_small(_size(batch), error, seconds):
+                    raise self._explain(error)
+            elif is_last or not isinstance(error, (TimedOutError, UnavailableError)):
                 raise error
+            else:
+                has_waited = time.monotonic() - began >= seconds / 2
+                if not (replicas.reconsider(self._member, error) or has_waited):
+                    raise error
             seconds *= 2
 
-    def _is_too_small(self, size: int) -> bool:
+    def _explain(self, error: StoreFullError) -> StoreFullError:
+        count, saves = self._replicas.count, self._saves
+        copies = "" if count == 1 else f" Each has {count} copies; replicas=1 saves only one."
+        return StoreFullError(
+            f"a save needs room beside the keep={saves.keep} checkpoints before it: lower `keep`, "
+            f"or give objd more memory or storage.{copies} {error}", saves.name)
+
+    def _is_too_small(self, size: int, error: StoreFullError, waited_seconds: float) -> bool:
         """Other ranks are likely to put as many replicas here as this one puts elsewhere."""
         if self._saves.is_leaving(self._save):
             return False
+        if do_others_lack_room(error) and waited_seconds >= _OTHERS_SECONDS:
+            return True
         before, node = self._node, _reports.Node(self._member)
         self._node = node
-        return (node.kept_bytes + size * self._saves.replicas > node.capacity_bytes * _USABLE_SHARE
+        return (node.kept_bytes + size * self._replicas.count > node.capacity_bytes * _USABLE_SHARE
                 and node.given_bytes == before.given_bytes and not node.can_spill(size))

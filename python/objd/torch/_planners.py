@@ -11,6 +11,7 @@ from typing import Any
 
 from torch.distributed.checkpoint import DefaultLoadPlanner, DefaultSavePlanner
 from torch.distributed.checkpoint.planner import WriteItemType
+from torch.distributed.tensor import DTensor
 
 from objd import _tensors
 from objd._values import _buffers
@@ -27,28 +28,30 @@ def loads_in_place(planner: object) -> bool:
                      "transform_tensor", "commit_tensor")
 
 
-def may_reuse(planner: object) -> bool:
-    """Returns whether a save's planner may change a tensor when it resolves the next one."""
-    return not _inherits(planner, DefaultSavePlanner, "resolve_data", "lookup_object",
-                         "transform_object")
+def _makes_its_shards(value: object) -> bool:
+    """Returns whether a value of the state gives the default planner tensors by code of its own."""
+    return hasattr(value, "__get_tensor_shard__") and type(value) is not DTensor
 
 
-def resolve(planner: Any, items: Iterable[Any]) -> Iterator[tuple[Any, Any, Any]]:
-    """Yields each item of a save, its data, and a tensor's dtype.
+def resolve(planner: Any, items: Iterable[Any]) -> Iterator[tuple[Any, Any, Any, bool]]:
+    """Yields each item of a save, its data, a tensor's dtype, and whether the tensor is *lent*.
 
+    A lent tensor may change when the planner resolves the next one.
     The data is a memoryview that the planner will not reuse, or the planner's tensor on a device.
     """
-    is_lent = may_reuse(planner)
+    is_default = _inherits(planner, DefaultSavePlanner, "resolve_data", "lookup_object",
+                           "transform_object")
     for item in items:
         value = planner.resolve_data(item)
         if item.type == WriteItemType.BYTE_IO:
-            yield item, memoryview(value.getvalue()), None
+            yield item, memoryview(value.getvalue()), None, False
             continue
         _check_shard(item, value)
+        is_lent = not is_default or _makes_its_shards(planner.state_dict[item.index.fqn])
         data = _buffers.source(value) if value.is_cpu else value.detach()
         if is_lent and value.is_cpu and value.is_contiguous():  # source() has copied the others
             data = memoryview(bytes(data))
-        yield item, data, value.dtype
+        yield item, data, value.dtype, is_lent
 
 
 def _check_shard(item: Any, tensor: Any) -> None:

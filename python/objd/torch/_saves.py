@@ -34,6 +34,7 @@ from objd._errors import (
     UnavailableError)
 from objd._reads import _lookup
 from objd._reads._listing import Entry
+from objd._replicas import Replicas
 from objd._store import Store
 from objd.torch import _commits
 
@@ -136,7 +137,7 @@ class Saves:
     name: str
     timeout: float | None
     keep: int = 2
-    replicas: int = 1
+    replicas: int | None = None  # as the user has given it; each save has its Replicas
     durable: bool = False
     grace: float = 30.0
 
@@ -147,8 +148,7 @@ class Saves:
         return f"{self.name}/shards/{save.scope}/{rank}/{number}"
 
     def put_options(self, save: Save) -> dict[str, Any]:
-        return {"scope": save.scope, "replicas": self.replicas, "durable": self.durable,
-                "visible": True}
+        return {"scope": save.scope, "durable": self.durable, "visible": True}
 
     def start(self) -> Save:
         """Begins a save. If the record is out of reach now, plan() numbers it."""
@@ -160,20 +160,21 @@ class Saves:
             number = 0 if type(error) is NotFoundError else UNNUMBERED
         return dataclasses.replace(save, number=number)
 
-    def plan(self, save: Save) -> Save:
+    def plan(self, save: Save) -> tuple[Save, Replicas]:
         """Completes what killed writers have left undone, and numbers the save above theirs."""
-        _reports.warn_of_few_nodes(self.store, self.name, self.replicas)
+        _reports.warn_of_few_nodes(self.store, self.name, self.replicas or 1)
         view = self._view()
+        replicas = Replicas(self.store, self.replicas)
         presence = self._presence(view.retired)
         self._free([each for each in view.retired if True in presence[each.scope]], presence)
         for each in view.unfinished:
             with copy.copy(self.store) as member:
                 member.scope(each.scope)
                 if all(found.exists for found in _look_up(member, self._keys(each))):
-                    self._enter(each, member, is_own=False)
+                    self._enter(each, member, replicas, is_own=False)
         number = view.next_number() if save.number == UNNUMBERED else save.number
         above = [each.number + 1 for each in view.saves if each.scope not in view.recorded]
-        return dataclasses.replace(save, number=max([number, *above]))
+        return dataclasses.replace(save, number=max([number, *above])), replicas
 
     @contextlib.contextmanager
     def writing(self, save: Save, is_in_background: bool = False) -> Iterator[Store]:
@@ -190,18 +191,18 @@ class Saves:
                 give_up(member, save)
                 raise
 
-    def commit(self, save: Save, metadata: object) -> None:
+    def commit(self, save: Save, metadata: object, replicas: Replicas) -> None:
         """Makes the save a checkpoint, and retires those beyond `keep`."""
         with copy.copy(self.store) as member:
             # From its commit on, another writer may complete the save, so nothing may end it.
             try:
                 member.scope(save.scope, grace=self.grace)
-                self._put_commit(save, metadata)
-                self._enter(save, member)
+                self._put_commit(save, metadata, replicas)
+                self._enter(save, member, replicas)
             except (KeyboardInterrupt, SystemExit):
                 with contextlib.suppress(Error):
                     if self.store.lookup([self._commit_key(save)])[0]:
-                        self._enter(save, copy.copy(self.store))
+                        self._enter(save, copy.copy(self.store), replicas)
                 raise
 
     def is_leaving(self, own: Save) -> bool:
@@ -396,24 +397,28 @@ class Saves:
                 for scope in scopes and scopes & _reports.lasting_scopes(self.store)
                 for entry in self.store.list(f"{self.name}/shards/{scope}/", cluster=True, limit=1)}
 
-    def _put_commit(self, save: Save, metadata: object) -> None:
+    def _put_commit(self, save: Save, metadata: object, replicas: Replicas) -> None:
         with self.writing(save):
             try:
                 self._check(self._keys(save)[1:])
             except NotFoundError as error:
                 raise LostError("this shard is gone, so the save was given up: its node failed, or "
                                 "a rank was later than `grace`", error.key) from None
+
+        def put(count: int, seconds: float) -> None:
+            member.put(self._commit_key(save),
+                       _commits.to_value(dataclasses.asdict(save), metadata), replicas=count,
+                       timeout=seconds, **self.put_options(save))
+
         with copy.copy(self.store) as member:
             try:
-                member.put(self._commit_key(save),
-                           _commits.to_value(dataclasses.asdict(save), metadata),
-                           timeout=self.timeout, **self.put_options(save))
+                replicas.put(member, put, self.timeout)
             except Exception as error:
                 if not getattr(error, "outcome_unknown", False):
                     give_up(member, save)
                 raise
 
-    def _enter(self, save: Save, member: Store, is_own: bool = True) -> None:
+    def _enter(self, save: Save, member: Store, replicas: Replicas, is_own: bool = True) -> None:
         """Puts a committed save into the record, and closes `member`. It may be repeated."""
         member.scope(save.scope, lasting=True)
         attempts = _updates.Attempts(self.record_key(), self.timeout)
@@ -422,7 +427,7 @@ class Saves:
             presence = self._presence(view.saves + view.retired)
             self._apply_keep(view, save, presence)
             try:
-                self._put_record(view, attempts.seconds())
+                self._put_record(view, replicas, attempts.seconds())
                 break
             except ExistsError as conflict:
                 time.sleep(attempts.pause_after(conflict))
@@ -446,23 +451,24 @@ class Saves:
             else:
                 view.retired.append(each)
 
-    def _put_record(self, view: _View, timeout: float) -> None:
+    def _put_record(self, view: _View, replicas: Replicas, timeout: float) -> None:
         text = json.dumps({"format": _FORMAT, "saves": view.saves, "retired": view.retired,
                            "highest_step": _highest_step(view.saves, view.highest_step)},
                           default=dataclasses.asdict)
 
-        def put(replicas: int, durable: bool, seconds: float) -> None:
+        def put(count: int, seconds: float, durable: bool = self.durable) -> None:
             self.store.put(self.record_key(), text, scope="", if_version=view.version,
-                           replicas=replicas, durable=durable, timeout=seconds)
+                           replicas=count, durable=durable, timeout=seconds)
 
         # The record should outlive its node: on a second node, or else in storage.
-        with contextlib.suppress(StoreFullError, TimedOutError, UnavailableError):
-            node, seconds = _reports.Node(self.store), min(timeout, _SECOND_COPY_SECONDS)
-            if self.replicas == 1 and node.id is not None and _reports.count_nodes(self.store) > 1:
-                return put(2, self.durable, seconds)
-            if self.replicas == 1 and not self.durable and node.can_spill(len(text)):
-                return put(1, True, seconds)
-        put(self.replicas, self.durable, timeout)
+        if replicas.count == 1:
+            with contextlib.suppress(StoreFullError, TimedOutError, UnavailableError):
+                node, seconds = _reports.Node(self.store), min(timeout, _SECOND_COPY_SECONDS)
+                if node.id is not None and _reports.count_nodes(self.store) > 1:
+                    return put(2, seconds)
+                if not self.durable and node.can_spill(len(text)):
+                    return put(1, seconds, durable=True)
+        replicas.put(self.store, put, timeout)
 
     def _free(self, retired: list[Save], presence: _Presence) -> None:
         """The next save repeats what fails here. A reader that joins later sees the new record."""

@@ -5,6 +5,7 @@ import gc
 import itertools
 import logging
 import os
+import pathlib
 import random
 import signal
 import subprocess
@@ -53,7 +54,7 @@ def test_a_load_checks_all_shards_once_and_contacts_only_the_nodes_that_it_reads
                    for entry in os.scandir(folder))
 
     with private_nodes(*[{"warm_connections": 0}] * 10) as stores:
-        writers = [CheckpointWriter(store, "run") for store in stores]
+        writers = [CheckpointWriter(store, "run", replicas=1) for store in stores]
         planners = [dcp.DefaultSavePlanner() for _ in stores]
         for rank, planner in enumerate(planners):
             planner.set_up_planner({f"w{rank}": torch.tensor([rank])}, is_coordinator=rank == 0)
@@ -114,7 +115,7 @@ def test_each_planner_option_with_each_kind_of_save(nodes, ranks):
             if rank == 0:
                 CheckpointWriter(nodes[0], "other").delete()
                 [kept] = CheckpointReader(nodes[0], "run").checkpoints()
-                assert (kept.step, kept.copies) == (3, 1)
+                assert (kept.step, kept.copies) == (3, 2)
                 CheckpointWriter(nodes[0], "run").delete()
         end_saving_process()
 
@@ -186,9 +187,36 @@ def test_steps_are_listed_and_chosen(nodes):
         loaded(nodes[1], step=5)
 
 
-def test_a_checkpoint_id_is_a_name_and_says_so(store, caplog):
-    dcp.save(state_of(1), storage_writer=CheckpointWriter(store, "run"), checkpoint_id="step-1")
-    assert loaded(store, "step-1") == 1 and "step=" in caplog.text
+@pytest.mark.parametrize("call", [dcp.save, save_in_thread])
+def test_a_checkpoint_id_must_be_the_name(store, call, caplog):
+    writer, reader = CheckpointWriter(store, "run"), CheckpointReader(store, "run")
+    with pytest.raises(ValueError, match="'step-1'.*'run'.*step="):
+        call(state_of(1), storage_writer=writer, checkpoint_id="step-1")
+    assert store.list() == [] and ("objd", logging.ERROR) in [
+        each[:2] for each in caplog.record_tuples]
+    call(state_of(2), storage_writer=writer, checkpoint_id=pathlib.Path("run"))
+    save(store, 3, "other")
+    with pytest.raises(ValueError, match="'other'.*'run'"):
+        dcp.load(state_of(0), storage_reader=reader, checkpoint_id="other")
+    dcp.load(state := state_of(0), storage_reader=reader, checkpoint_id="run")
+    assert state["step"] == 2
+
+
+@pytest.mark.parametrize("kind", AsyncCheckpointerType)
+def test_a_save_with_a_stager_needs_a_step(store, kind):
+    def run(_):
+        options = {"async_checkpointer_type": kind}
+        with pytest.raises(dcp.CheckpointException, match="async_stager.*step="):
+            save_with_stager(state_of(1), storage_writer=stepless, **options)
+        assert store.list() == []
+        save_with_stager(state_of(2), storage_writer=CheckpointWriter(store, "run", step=2),
+                         **options)
+        dcp.save(state_of(3), storage_writer=stepless)
+        end_saving_process()
+
+    stepless = CheckpointWriter(store, "run")  # of another process than the rank's
+    run_ranks(1, run)
+    assert (loaded(store), loaded(store, back=1)) == (3, 2)
 
 
 def before_each_change(patch, action):
@@ -265,10 +293,10 @@ def test_ctrl_c_at_any_moment_leaves_nothing_in_a_living_process(node):
 
 def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
     with private_nodes({"node_loss_timeout_s": 5}, {}) as (survivor, victim):
-        save(survivor, 1, step=1)
-        run_ranks(2, lambda rank: save([victim, survivor][rank], 2, step=2,
+        save(survivor, 1, step=1, replicas=1)
+        run_ranks(2, lambda rank: save([victim, survivor][rank], 2, step=2, replicas=1,
                                        more={f"own{rank}": torch.ones(MIB // 4)}))
-        save(victim, 7, "alone")
+        save(victim, 7, "alone", replicas=1)
         if support.TRANSPORT != "verbs":  # the card of a stopped node goes on answering
             with stopped(victim), pytest.raises(dcp.CheckpointException, match="reach.*back=1"):
                 loaded(survivor, timeout=0.5)
@@ -485,7 +513,7 @@ def test_the_holder_sends_a_tensor_about_once(count, placements, shape, moved_ma
         assert torch.equal(state["w"].to_local(), right.to_local())
 
     with private_nodes(*[{"same_host": "off"}] * (1 + count)) as (holder, *readers):
-        dcp.save({"w": whole}, storage_writer=CheckpointWriter(holder, "run"))
+        dcp.save({"w": whole}, storage_writer=CheckpointWriter(holder, "run", replicas=1))
         run_ranks(4 * count, run)
         moved = sum(received(each, holder) for each in readers) / whole.nbytes
         assert 1 <= moved <= moved_max
@@ -494,7 +522,7 @@ def test_the_holder_sends_a_tensor_about_once(count, placements, shape, moved_ma
 def test_a_small_part_and_a_full_node_need_no_copy():
     state = {"w": torch.rand(1500, 1000), "small": torch.rand(9, 9), "other": torch.rand(900, 900)}
     with private_nodes({"pool": "off"}, {}) as (holder, reader):
-        dcp.save(state, storage_writer=CheckpointWriter(holder, "run"))
+        dcp.save(state, storage_writer=CheckpointWriter(holder, "run", replicas=1))
         for names in (["small"], ["w", "other"]):
             target = {name: torch.zeros(state[name].shape[::-1]).t() for name in names}
             dcp.load(target, storage_reader=CheckpointReader(reader, "run"))

@@ -41,6 +41,8 @@ def test_the_save_that_has_returned_last_is_loaded(nodes, monkeypatch, call, is_
         if is_new_job:  # whose clock is earlier each time
             monkeypatch.setattr(objd.torch._saves, "_PROCESS", f"job{number}")
             monkeypatch.setattr(time, "time_ns", lambda: 100 - number)
+        if step is None and call is save_with_stager:  # that is refused
+            continue
         call(state_of(number), storage_writer=CheckpointWriter(nodes[number % 2], "run", step=step))
         history.insert(0, step)
         assert (loaded(nodes[0]), steps(nodes[1])) == (number, history[:2])
@@ -112,7 +114,7 @@ def test_samplers_follow_a_run_that_goes_back(nodes):
 @pytest.mark.parametrize("is_loading", [False, True])
 def test_a_sampler_outlives_the_node_of_its_trainer(is_loading, caplog):
     with private_nodes({"node_loss_timeout_s": 3}, {}) as (sampler, trainer):
-        save(trainer, 2, step=2)
+        save(trainer, 2, step=2, replicas=1)
         planner = pausing(dcp.DefaultLoadPlanner, "set_up_planner")
         if not is_loading:
             kill(trainer)

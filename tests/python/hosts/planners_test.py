@@ -22,7 +22,9 @@ def state_of(scale, dtype=torch.float32, count=6):
 
 
 def save(store, state, planner=None):
-    dcp.save(state, storage_writer=CheckpointWriter(store, "run", keep=1), planner=planner)
+    """With one copy, a load on another node has to fetch."""
+    dcp.save(state, storage_writer=CheckpointWriter(store, "run", keep=1, replicas=1),
+             planner=planner)
 
 
 def load(store, state, planner=None):
@@ -104,6 +106,16 @@ def test_a_save_planner_may_reuse_its_buffers(store, method, count):
     state = state_of(1, count=count) | {"step": 7, "epoch": 2}
     save(store, state, type("Reusing", (dcp.DefaultSavePlanner,), {method: reuse})())
     assert_equal(load(store, state_of(0, count=count) | {"step": 0, "epoch": 0}), state)
+
+
+def test_a_tensor_that_makes_its_own_shards_may_reuse_a_buffer(store):
+    class Offloaded(torch.Tensor):
+        def __get_tensor_shard__(self, _):
+            return scratch.copy_(self.as_subclass(torch.Tensor))
+
+    scratch = torch.zeros(2, 3)
+    save(store, {name: each.as_subclass(Offloaded) for name, each in state_of(1).items()})
+    assert_equal(load(store, state_of(0)), state_of(1))
 
 
 @pytest.mark.parametrize("reader, unread", [(0, 0), (1, 0), (1, MIB // 2)],

@@ -33,7 +33,8 @@ def layers(count, step=0, size=4 * MIB):
 
 
 def save(store, state, **options):
-    dcp.save(state, storage_writer=CheckpointWriter(store, "run", **options))
+    """With one copy, a read on another node has to fetch."""
+    dcp.save(state, storage_writer=CheckpointWriter(store, "run", replicas=1, **options))
 
 
 def assert_same(tensors, expected):

@@ -43,9 +43,9 @@ def test_the_example_resumes_after_the_loss_of_a_node():
         lost, other = (stack.enter_context(support.start(directory=directory, **options))
                        for _ in range(2))
         undisturbed = torchrun(example, "--name=undisturbed", head.socket)
-        torchrun(example, "--steps=3", "--replicas=2", lost.socket, other.socket)
+        torchrun(example, "--steps=3", lost.socket, other.socket)
         support.kill(lost)
-        resumed = torchrun(example, "--replicas=2", head.socket, other.socket)
+        resumed = torchrun(example, head.socket, other.socket)
     # Some versions of Gloo print lines of their own, in any order.
     [resumed], [undisturbed] = (re.findall(r"began at step \d+; weights \w{16}", each)
                                 for each in (resumed, undisturbed))

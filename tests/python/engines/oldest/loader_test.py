@@ -30,7 +30,7 @@ KEYS = "model.layers.1.self_attn.k_proj.weight"
 def save(store, step, state=None, **options):
     """The weights of a step are those of its seed."""
     dcp.save(state or models.make(step).state_dict(), no_dist=True,
-             storage_writer=CheckpointWriter(store, "policy", step=step, **options))
+             storage_writer=CheckpointWriter(store, "policy", step=step, replicas=1, **options))
 
 
 def without(name):
