@@ -24,7 +24,8 @@ import report  # noqa: E402
 
 # Each part is a module with_NAME, and needs these packages.
 PARTS = {"values": ["torch", "safetensors"], "training": ["torch"], "files": ["zarr", "fsspec"],
-         "pages": ["torch", "transformers"], "actors": ["torch", "ray"]}
+         "pages": ["torch", "transformers"], "actors": ["torch", "ray"], "replicas": ["torch"]}
+DEFAULT_PARTS = [part for part in PARTS if part != "replicas"]  # which has a table of its own
 DIRECTORY = "127.0.0.1:7462"  # the network namespace is the run's own
 
 
@@ -35,25 +36,27 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--plot", type=compare.absolute, default="adapters.svg", metavar="FILE",
                         help="where the plot goes (default: adapters.svg)")
     parser.add_argument("--only", action="append", choices=PARTS,
-                        help="measure only this part; may be repeated")
+                        help="measure only this part; may be repeated (default: all but replicas)")
     parser.add_argument("--quick", dest="plan", action="store_const", const="quick", default="full",
                         help="tiny sizes, to try the set-up; takes any build")
     return parser.parse_args()
 
 
 @contextlib.contextmanager
-def started(arguments: argparse.Namespace) -> Iterator[Any]:
+def started(arguments: argparse.Namespace, part: str) -> Iterator[Any]:
     """Each part gets fresh daemons and an empty folder."""
     import objd
     from timing import MIB, Bench
 
     is_quick = arguments.plan == "quick"
     memory = (64 if is_quick else 1280) * MIB
+    # With replicas, each node has the whole of two checkpoints during a save.
+    node_memory = memory if part == "replicas" else memory * 3 // 4
     tcp = {"listen": "127.0.0.1:0", "net_devices": "lo", "transport": "ucx", "same_host": "off"}
     with tempfile.TemporaryDirectory(prefix="adapters-", dir="/dev/shm") as folder, \
             objd.start(memory) as store, \
-            objd.start(memory * 3 // 4, directory_listen=DIRECTORY, **tcp) as near, \
-            objd.start(memory * 3 // 4, directory=DIRECTORY, **tcp) as far:
+            objd.start(node_memory, directory_listen=DIRECTORY, **tcp) as near, \
+            objd.start(node_memory, directory=DIRECTORY, **tcp) as far:
         near.put("joined", 1)
         far.get("joined", timeout=60)
         yield Bench(is_quick, pathlib.Path(folder), store, near, far)
@@ -65,14 +68,14 @@ def measure(arguments: argparse.Namespace) -> str:
 
     rows = []
     versions = {"objd": objd.__version__}
-    for part in arguments.only or PARTS:
+    for part in arguments.only or DEFAULT_PARTS:
         try:
             versions |= {name: importlib.metadata.version(name) for name in PARTS[part]}
         except importlib.metadata.PackageNotFoundError as error:
             print(f"{part}: skipped, because {sys.executable} lacks {error.name}", file=sys.stderr)
             continue
         print(f"{part}: measuring", file=sys.stderr)
-        with started(arguments) as bench:
+        with started(arguments, part) as bench:
             for row in importlib.import_module(f"with_{part}").rows(bench):
                 print(f"  {row.work}: {row.speed_up:.2f} x {row.baseline}", file=sys.stderr)
                 rows.append(row)

@@ -30,7 +30,7 @@ class Bench:
     is_quick: bool  # then sizes are tiny, and times mean nothing
     folder: pathlib.Path  # empty, on tmpfs
     store: objd.Store  # a node without a cluster: 1.25 GiB, or 64 MiB in a quick run
-    near: objd.Store  # these two are a cluster over TCP, with three quarters of that each
+    near: objd.Store  # these two are a cluster over TCP, with at least three quarters of that each
     far: objd.Store
 
     @property

@@ -4,7 +4,7 @@ import functools
 import multiprocessing
 import time
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy
@@ -18,65 +18,92 @@ from timing import KIB, Bench, Row, check, size_text
 RANKS, LAYERS, SMALL_SHARDS = 2, 16, 300
 SAMPLE_BYTES, BATCH = 4 * KIB, 256
 
+RankRows = Callable[[Bench, int], Iterator[Row]]
+
 
 def rows(bench: Bench) -> Iterator[Row]:
-    other = multiprocessing.get_context("spawn").Process(target=run_rank, args=(bench, 1),
-                                                         daemon=True)
-    other.start()
-    yield from run_rank(bench, 0)
-    other.join()
-    check(other.exitcode == 0, "the second rank")
+    yield from on_two_ranks(bench, checkpoint_rows, small_shard_rows)
     yield from dataset_rows(bench)
 
 
-def run_rank(bench: Bench, rank: int) -> list[Row]:
+def on_two_ranks(bench: Bench, *parts: RankRows) -> Iterator[Row]:
+    other = multiprocessing.get_context("spawn").Process(target=run_rank, args=(bench, 1, parts),
+                                                         daemon=True)
+    other.start()
+    yield from run_rank(bench, 0, parts)
+    other.join()
+    check(other.exitcode == 0, "the second rank")
+
+
+def run_rank(bench: Bench, rank: int, parts: tuple[RankRows, ...]) -> list[Row]:
     warnings.filterwarnings("ignore", "Detected an existing checkpoint|TypedStorage is")
     torch.distributed.init_process_group("gloo", f"file://{bench.folder}/ranks", rank=rank,
                                          world_size=RANKS)
-    found = [*checkpoint_rows(bench, rank), *small_shard_rows(bench, rank)]
+    found = [row for part in parts for row in part(bench, rank)]
     torch.distributed.destroy_process_group()
     return found
 
 
-def checkpoint_rows(bench: Bench, rank: int) -> Iterator[Row]:
-    side = 64 if bench.is_quick else 4096
-    mesh, folder = init_device_mesh("cpu", (RANKS,)), bench.folder / "checkpoint"
-    whole = (torch.arange(side * side, dtype=torch.int32) % 127).view(side, side).bfloat16()
-    size = size_text(LAYERS * whole.nbytes)
+class Checkpoints:
+    """One rank's saves and loads of a model that the ranks have split by rows."""
 
-    def part(axis: int | None) -> Any:
-        return whole if axis is None else whole.chunk(RANKS, axis)[rank].contiguous()
+    def __init__(self, bench: Bench, rank: int, store: objd.Store,
+                 replicas: int | None = None) -> None:
+        side = 64 if bench.is_quick else 4096
+        self._bench, self._rank, self._folder = bench, rank, bench.folder / "checkpoint"
+        self._mesh = init_device_mesh("cpu", (RANKS,))
+        numbers = torch.arange(side * side, dtype=torch.int32) % 127
+        self._whole = numbers.view(side, side).bfloat16()
+        self._saved = self._state(0)
+        self._writer = objd.torch.CheckpointWriter(store, "run", keep=1, replicas=replicas)
+        self.reader = objd.torch.CheckpointReader(store, "run")
+        self.size = size_text(LAYERS * self._whole.nbytes)
 
-    def state(axis: int | None) -> dict[str, Any]:
-        placement = Replicate() if axis is None else Shard(axis)
-        return {f"w{layer}": DTensor.from_local(part(axis) + layer, mesh, [placement])
-                for layer in range(LAYERS)}
+    def save_row(self, work: str, aim: float | None = None) -> Row:
+        return self._bench.compare(work, self._save, "FileSystemWriter",
+                                   lambda: dcp.save(self._saved, checkpoint_id=self._folder),
+                                   aim=aim, before=torch.distributed.barrier)
 
-    def load_row(work: str, store: objd.Store, axis: int | None, aim: float | None) -> Row:
+    def load_row(self, work: str, axis: int | None, aim: float | None = None,
+                 is_first: bool = False) -> Row:
+        """With `is_first`, each load has a new save, of which no reader has made copies."""
         def before() -> None:
-            if store is not bench.store:  # a new save, of which the other node has no copies
-                dcp.save(saved, storage_writer=objd.torch.CheckpointWriter(store, "run", keep=1))
+            if is_first:
+                self._save()
             torch.distributed.barrier()
 
-        target, reader = state(axis), objd.torch.CheckpointReader(store, "run")
-        row = bench.compare(work, lambda: dcp.load(target, storage_reader=reader),
-                            "FileSystemReader", lambda: dcp.load(target, checkpoint_id=folder),
-                            aim=aim, before=before)
+        target = self._state(axis)
+        row = self._bench.compare(work, lambda: dcp.load(target, storage_reader=self.reader),
+                                  "FileSystemReader",
+                                  lambda: dcp.load(target, checkpoint_id=self._folder),
+                                  aim=aim, before=before)
         last = target[f"w{LAYERS - 1}"].to_local().zero_()
-        dcp.load(target, storage_reader=reader)
-        check(torch.equal(last, part(axis) + LAYERS - 1), "a checkpoint")
+        dcp.load(target, storage_reader=self.reader)
+        check(torch.equal(last, self._part(axis) + LAYERS - 1), "a checkpoint")
         return row
 
-    saved = state(0)
-    writer = objd.torch.CheckpointWriter(bench.store, "run", keep=1)
-    yield bench.compare(f"checkpoint save, {size}", lambda: dcp.save(saved, storage_writer=writer),
-                        "FileSystemWriter", lambda: dcp.save(saved, checkpoint_id=folder), aim=3,
-                        before=torch.distributed.barrier)
-    yield load_row(f"checkpoint load, {size}", bench.store, 0, 3)
-    yield load_row("checkpoint load, rows as columns", bench.store, 1, 1.3)
-    own = (bench.near, bench.far)[rank]
-    yield load_row("checkpoint load, rows as columns, two nodes", own, 1, 1)
-    yield load_row("checkpoint load, rows as replicas, two nodes", own, None, None)
+    def _save(self) -> None:
+        dcp.save(self._saved, storage_writer=self._writer)
+
+    def _part(self, axis: int | None) -> Any:
+        whole = self._whole
+        return whole if axis is None else whole.chunk(RANKS, axis)[self._rank].contiguous()
+
+    def _state(self, axis: int | None) -> dict[str, Any]:
+        placement = Replicate() if axis is None else Shard(axis)
+        return {f"w{layer}": DTensor.from_local(self._part(axis) + layer, self._mesh, [placement])
+                for layer in range(LAYERS)}
+
+
+def checkpoint_rows(bench: Bench, rank: int) -> Iterator[Row]:
+    run = Checkpoints(bench, rank, bench.store)
+    yield run.save_row(f"checkpoint save, {run.size}", 3)
+    yield run.load_row(f"checkpoint load, {run.size}", 0, 3)
+    yield run.load_row("checkpoint load, rows as columns", 1, 1.3)
+    # With one copy, these loads have to move bytes between the nodes.
+    run = Checkpoints(bench, rank, (bench.near, bench.far)[rank], replicas=1)
+    yield run.load_row("checkpoint load, rows as columns, two nodes", 1, 1, is_first=True)
+    yield run.load_row("checkpoint load, rows as replicas, two nodes", None, is_first=True)
 
 
 def small_shard_rows(bench: Bench, rank: int) -> Iterator[Row]:

@@ -26,3 +26,10 @@ def test_a_quick_run_measures_every_part(tmp_path):
             for each in svg.findall("{*}path[@stroke-width='12']")]
     for (start, end), (_, _, speed_up) in zip(bars, rows, strict=True):
         assert (end - start) * (float(speed_up.replace(",", "")) - 1) >= 0
+
+
+def test_a_quick_run_measures_a_checkpoint_with_two_copies():
+    build = pathlib.Path(objd.__file__).parents[2]
+    output = subprocess.check_output([sys.executable, SCRIPT, "--quick", "--build", build, "--plot",
+                                      "/dev/null", "--only", "replicas"], text=True, timeout=900)
+    assert re.findall(r"(?m)^\| checkpoint (\w+), .*, two copies \|", output) == ["save", "load"]
