@@ -4,6 +4,11 @@
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
+#include <new>
+#include <string>
+#include <string_view>
+
+#include "base/utf8.hh"
 
 namespace obj::client {
 namespace {
@@ -34,6 +39,27 @@ char* own_sentence() {
   return sentence;
 }
 
+// Names and paths may have any bytes, and programs print the sentence. Usually it allocates
+// nothing.
+void escape_in_place(char* text) {
+  constexpr size_t kOvershootBytes = 16;  // of escaped_text(), and the NUL
+  const std::string_view raw(text);
+  size_t harmless = 0;
+  while (harmless < raw.size()) {
+    const bool is_ascii = raw[harmless] >= ' ' && raw[harmless] <= '~';
+    const size_t length = is_ascii ? 1 : harmless_bytes(raw, harmless);
+    if (length == 0) break;
+    harmless += length;
+  }
+  if (harmless == raw.size()) return;
+  try {
+    const std::string shown = escaped_text(raw, kSentenceBytes - kOvershootBytes);
+    text[shown.copy(text, kSentenceBytes - 1)] = '\0';
+  } catch (const std::bad_alloc&) {
+    text[harmless] = '\0';
+  }
+}
+
 }  // namespace
 
 Status fail(Status status, const char* format, ...) {
@@ -44,6 +70,7 @@ Status fail(Status status, const char* format, ...) {
   va_start(arguments, format);
   std::vsnprintf(text, kSentenceBytes, format, arguments);
   va_end(arguments);
+  escape_in_place(text);
   return status;
 }
 

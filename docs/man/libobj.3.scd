@@ -72,6 +72,8 @@ another change counts as unknown.
 For a request, ask *obj_outcome_unknown*() after the call that collects it. To tell several requests apart, collect them
 with *obj_test*(), *obj_wait_any*() or *obj_collect*().
 
+The sentence of *obj_last_error*() is safe to print. It shows control characters, and bytes that are not UTF-8, as \\xNN.
+
 ; obj.h from obj_status_name
 
 # IDS

@@ -72,8 +72,8 @@ class Folders:
             if mark is None or self.partial:
                 return [each for each in found if not is_mark(each)]
             name = str(mark.name).rpartition(_MARK)[0]
-            self._pause(deadline, folder, f"a put or removal of {name} has not finished: wait for "
-                        "it, or put that folder again with `objctl put --delete`")
+            self._pause(deadline, folder, f"a put or removal of {name!r} has not finished: wait "
+                        "for it, or put that folder again with `objctl put --delete`")
 
     def _whole(self, prefix: str, delimiter: str | None, deadline: Deadline) -> list[Entry]:
         while True:

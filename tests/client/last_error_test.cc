@@ -29,6 +29,16 @@ TEST(LastError, cuts_what_is_too_long) {
   EXPECT_EQ(std::string(last_error()).size(), size_t{kSentenceBytes} - 1);
 }
 
+TEST(LastError, escapes_what_would_steer_a_terminal_and_does_so_once) {
+  static_cast<void>(fail(OBJ_EINVAL, "name %s", "\u00e4\n\x1b[2J\xff\u2028"));
+  const std::string shown = "name \u00e4\\x0a\\x1b[2J\\xff\\xe2\\x80\\xa8";
+  EXPECT_EQ(last_error(), shown);
+  static_cast<void>(fail(OBJ_EINVAL, "%s", shown.c_str()));
+  EXPECT_EQ(last_error(), shown);
+  static_cast<void>(fail(OBJ_EINVAL, "%s", std::string(kSentenceBytes, '\n').c_str()));
+  EXPECT_TRUE(std::string(last_error()).ends_with("\\x0a..."));
+}
+
 // Made before the thread's first failure, so destroyed after the sentence is gone.
 struct FailsAtThreadExit {
   ~FailsAtThreadExit() {

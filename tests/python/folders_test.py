@@ -106,7 +106,7 @@ def test_a_mark_above_a_folder_blocks_only_the_folders_that_it_names(cluster):
     assert "name:top/ has not finished" in get(reader, "top/a/y/")
     assert get(reader, "top/other/") == SMALL
     folders = Files(reader.store, timeout=0.3).folders
-    with pytest.raises(objd.UnavailableError, match="top/ has not finished"):
+    with pytest.raises(objd.UnavailableError, match="'top/' has not finished"):
         folders.finished("top/a/y/")
     assert folders.finished("top/other/")
     put(reader, SMALL, "top", "--delete")
