@@ -19,7 +19,11 @@ inline constexpr int kOpenAgain = 1;
 
 // What all ranks of a run agree on.
 struct Plan {
-  bool operator==(const Plan&) const = default;
+  static constexpr size_t kBytesFirst = 12;
+
+  [[nodiscard]] bool has_shape_of(const Plan& other) const {
+    return ranks == other.ranks && depth == other.depth && readers == other.readers;
+  }
   [[nodiscard]] int check() const;
   // In a larger run, a node would get a message from each other one for each step.
   [[nodiscard]] bool is_small() const { return ranks <= 16 && readers <= 16; }
@@ -27,6 +31,7 @@ struct Plan {
   uint32_t ranks = 0;
   uint32_t depth = 0;
   uint32_t readers = 0;
+  uint32_t launch = 0;  // Launch::digest of the rank that has begun the run
 };
 
 // The record of a rank that has joined. That of release 0.4 has only the magic.

@@ -60,6 +60,11 @@ int Writer::open(const Deadline& deadline, bool /*is_last*/) {
   return status == OBJ_EEXISTS ? refuse(plan_) : status;
 }
 
+// A launch with too few ranks may be one of several that write the stream together.
+bool Writer::may_work_beside(const Plan& plan) const {
+  return plan.has_shape_of(plan_) && (plan.launch == plan_.launch || launch_.ranks < plan_.ranks);
+}
+
 // It comes before this rank joins the writers' scope, which would keep a dead run alive.
 int Writer::check_run(const Deadline& deadline) {
   Plan plan;
@@ -68,12 +73,16 @@ int Writer::check_run(const Deadline& deadline) {
   }
   const int joined = run_.has(run_.joined(rank_), deadline.left_ms());
   if (joined != OBJ_OK && joined != OBJ_ENOTFOUND) return joined;
-  if (plan == plan_ && ended_ranks.has(run_.token(), rank_)) return await_next_run(deadline);
-  const bool fits = plan == plan_ && joined != OBJ_OK;
-  if (fits && access_.find_member(run_.writers(), deadline.left_ms()) == OBJ_OK) return OBJ_OK;
+  if (plan.has_shape_of(plan_) && ended_ranks.has(run_.token(), rank_))
+    return await_next_run(deadline);
+  const bool fits = may_work_beside(plan) && joined != OBJ_OK;
+  const bool is_awaited = fits && plan.launch == plan_.launch;
+  if (is_awaited && access_.find_member(run_.writers(), deadline.left_ms()) == OBJ_OK)
+    return OBJ_OK;
   Run::Writers writers{};
   if (const int status = run_.judge(plan, deadline.left_ms(), writers)) return status;
-  if (fits && writers != Run::Writers::kGone) return OBJ_OK;
+  if (fits && writers == Run::Writers::kLiving) return OBJ_OK;
+  if (is_awaited && writers == Run::Writers::kLate) return OBJ_OK;
   return writers == Run::Writers::kLiving ? refuse(plan) : run_.supersede(deadline.left_ms());
 }
 
@@ -113,16 +122,21 @@ int Writer::agree_on_plan(const Deadline& deadline) {
   Plan plan;
   uint64_t version = 0;
   status = access_.read_newer(run_.plan(), deadline.left_ms(), plan, version);
-  return status == OBJ_OK && plan != plan_ ? refuse(plan) : status;
+  return status == OBJ_OK && !may_work_beside(plan) ? refuse(plan) : status;
 }
 
 int Writer::refuse(const Plan& plan) {
   is_refused_ = true;
-  if (plan == plan_) {
+  if (may_work_beside(plan)) {
     return fail(OBJ_EEXISTS,
                 "rank %u is taken in a run that has a living writer: end that run, or use another "
                 "name",
                 rank_);
+  }
+  if (plan.has_shape_of(plan_)) {
+    return fail(OBJ_EEXISTS,
+                "its living writers are of another launch: end that job, or use another name; "
+                "launches that write it together need the same OBJRUN_LAUNCH");
   }
   return fail(OBJ_EINVAL,
               "its living writers have ranks = %u, depth = %u and readers = %u, but this one has "

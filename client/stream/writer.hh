@@ -7,6 +7,7 @@
 #include <string>
 
 #include "client/stream/cursor.hh"
+#include "client/stream/launch.hh"
 #include "client/stream/run.hh"
 
 namespace obj::client::stream {
@@ -16,7 +17,7 @@ class Writer {
  public:
   Writer(obj_client* client, const std::string& stream, const obj_stream_options& options)
       : options_(options),
-        plan_{options.ranks, options.depth, options.readers},
+        plan_{options.ranks, options.depth, options.readers, launch_.digest},
         rank_(options.rank),
         access_(client),
         run_(access_, stream),
@@ -37,6 +38,7 @@ class Writer {
   [[nodiscard]] int end(const Deadline& deadline);
 
  private:
+  [[nodiscard]] bool may_work_beside(const Plan& plan) const;
   int check_run(const Deadline& deadline);
   int await_next_run(const Deadline& deadline);
   int refuse(const Plan& plan);
@@ -52,6 +54,7 @@ class Writer {
   int put_mark(bool is_end, int32_t timeout_ms);
 
   const obj_stream_options& options_;
+  const Launch launch_ = Launch::from_environment();
   const Plan plan_;
   const uint32_t rank_;
   Access access_;

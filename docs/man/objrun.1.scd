@@ -174,9 +174,8 @@ in a later attempt may get another name. A scope lasts while any agent of its at
 A job with its own store has the lasting scope "job", which goes with that store. In a *spill_directory* that
 outlasts the job, its objects stay until *objctl scope end job*.
 
-Under torchrun, and for a job with a name, each attempt has a further scope. It owns the objects of Python's *put_ref*(), unless
-the call or the user's OBJD_SCOPE names a scope. It ends 5 s after the attempt's last rank, so killed workers leave nothing
-behind. A helper named objrun-scope holds it for each rank.
+The objects of Python's *put_ref*() belong to a scope of their process instead, so killed workers leave nothing behind. That does
+not hold if the call, or an OBJD_SCOPE of your own, names a scope.
 
 # PROCESSES AND SIGNALS
 
@@ -244,8 +243,11 @@ That of _PROGRAM_, or:
 *OBJRUN_RANK*, *OBJRUN_RANKS*
 	Set for the program: its rank and the number of ranks, under any launcher.
 
-*OBJRUN_REF_SCOPE*
-	Set for the program of a job that may restart: the scope of its attempt.
+*OBJRUN_LAUNCH*
+	Set for the program: a name that is equal on all ranks of this launch. A stream's ranks do not complete the run of another launch.
+
+*OBJRUN_SCOPE*
+	Set for the program: the job's scope, if objrun has chosen its name.
 
 *OBJRUN_SOCKET*
 	Set for the program of a job that has its own store: the socket of that store.

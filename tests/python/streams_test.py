@@ -333,6 +333,67 @@ def test_only_the_process_that_has_ended_a_rank_waits_for_its_run(nodes):
             assert process.stdout.readline() == "\n"
 
 
+@pytest.fixture
+def launch(monkeypatch):
+    def become(name, ranks):
+        monkeypatch.setenv("OBJRUN_LAUNCH", name)
+        monkeypatch.setenv("OBJRUN_RANKS", str(ranks))
+    return become
+
+
+@pytest.mark.parametrize("ranks", [1, 2])
+def test_a_new_launch_begins_a_new_run_although_the_old_one_lacks_its_rank(nodes, launch, ranks):
+    launch("old", ranks)
+    with reader(nodes[2]) as old:
+        write(nodes[0], ["old"], ranks=2)
+        launch("new", ranks)
+        with writer(nodes[1], rank=1, ranks=2) as first:
+            first.put("new")
+            with pytest.raises(objd.LostError):
+                old.next()
+            new = reader(nodes[2])
+            write(nodes[0], ["new"], ranks=2)
+    assert read(new) == [["new", "new"]]
+
+
+def test_a_late_rank_of_the_same_launch_completes_the_run(nodes, launch):
+    launch("one", 2)
+    steps = reader(nodes[2])
+    for rank in range(2):
+        write(nodes[rank], [rank], rank=rank, ranks=2)
+    assert read(steps) == [[0, 1]]
+
+
+def test_only_a_launch_with_too_few_ranks_joins_the_living_writers_of_another(nodes, launch):
+    launch("first", 1)
+    steps = reader(nodes[2])
+    with writer(nodes[0], ranks=2) as first:
+        first.put("a")
+        launch("whole", 2)
+        with pytest.raises(objd.ExistsError, match="another launch.*OBJRUN_LAUNCH"):
+            writer(nodes[1], rank=1, ranks=2)
+        launch("second", 1)
+        write(nodes[1], ["b"], rank=1, ranks=2)
+    assert read(steps) == [["a", "b"]]
+
+
+def test_errors_show_no_control_character_of_a_name(store):
+    name = "a\n\x1b[2J\u202e\udcff"
+    with store.stream_reader(name) as steps, pytest.raises(TimeoutError) as caught:
+        steps.next(0)
+    assert r'stream "a\x0a\x1b[2J\xe2\x80\xae\xff": no writer' in str(caught.value)
+    store.put(f"stream/{name}2/head", b"foreign")
+    with pytest.raises(ValueError, match="no record of a stream") as caught:
+        store.stream_writer(name + "2")
+    assert str(caught.value).isprintable()
+    with store.scope(name, quota=1) as scope, pytest.raises(objd.TooLargeError) as caught:
+        scope.put(name, b"too large")
+    assert str(caught.value).isprintable()
+    with pytest.raises(ConnectionError) as caught:
+        objd.connect(store.socket + name)
+    assert str(caught.value).isprintable()
+
+
 @pytest.mark.parametrize("in_place", [False, True])
 def test_a_put_that_waits_for_room_frees_the_steps_that_are_read(nodes, in_place):
     def write_all():

@@ -66,6 +66,7 @@ void Coordinator::call(PeerId peer, const std::string& launch, uint32_t local_ra
   terms_.ranks = ranks;
   members_.at(peer).called_ranks = local_ranks;
   members_.at(peer).is_done = false;
+  members_.at(peer).has_launched = true;
 }
 
 void Coordinator::begin_if_ready() {
@@ -81,7 +82,12 @@ void Coordinator::begin_if_ready() {
   for (const uint32_t node : absent) {
     if (is_member(leader_)) deliveries_.push_back({leader_, {"forget", {std::to_string(node)}}});
   }
-  tell_all({"begin", {std::exchange(called_launch_, "")}});
+  bool has_earlier_ranks = false;  // which the new ones must agree with
+  for (auto& [peer, member] : members_) {
+    has_earlier_ranks |= !std::exchange(member.has_launched, false) && member.called_ranks != 0;
+  }
+  if (!has_earlier_ranks) launch_number_++;
+  tell_all({"begin", {std::exchange(called_launch_, ""), std::to_string(launch_number_)}});
 }
 
 bool Coordinator::is_vacant() const {

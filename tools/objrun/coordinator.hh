@@ -60,6 +60,7 @@ class Coordinator {
     bool is_held = false;
     bool is_done = false;
     bool is_started = false;
+    bool has_launched = false;  // since the last begin
     uint32_t called_ranks = 0;  // that it has of called_launch_
   };
 
@@ -87,6 +88,7 @@ class Coordinator {
   bool has_old_daemons_ = false;
   std::set<uint32_t> rank_nodes_;  // of hosts that have had ranks, also of lost ones
   std::string called_launch_;
+  uint32_t launch_number_ = 0;
   uint64_t arrived_ranks_ = 0;
   std::string directory_;
   bool has_warned_ = false;

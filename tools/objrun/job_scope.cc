@@ -23,14 +23,12 @@ namespace {
 
 constexpr int kScopeCheckMs = 1000;
 constexpr int32_t kHoldRequestMs = 10'000;
-// A put waits 10 s for room, so the next attempt's first one outlasts the last attempt's Refs.
-constexpr int64_t kAttemptGraceMs = 5000;
 
 using ScopeMember =
     std::unique_ptr<obj_client, decltype([](obj_client* client) { obj_close(client); })>;
 
 Outcome<ScopeMember> join_scope(const char* socket, const std::string& name,
-                                const obj_scope_options* settings) {
+                                const obj_scope_options* settings = nullptr) {
   obj_open_options options = OBJ_OPEN_OPTIONS_INIT;
   options.pins_max = 16;  // within any limit that the user may have set
   options.requests_max = 16;
@@ -51,8 +49,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
 }
 
 // `process` is negative before Linux 5.3; then it asks for `pid` once a second.
-[[noreturn]] void hold_scopes(const char* socket, const obj_scope_options* settings, pid_t pid,
-                              int process, int listener) {
+[[noreturn]] void hold_scopes(const char* socket, pid_t pid, int process, int listener) {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) redirect_to_null(fd);
   close_other_descriptors({process, listener});
   set_process_title("objrun-scope");
@@ -62,7 +59,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
   while (::poll(watched, 2, kScopeCheckMs) <= 0 || watched[0].revents == 0) {
     if (process < 0 && ::kill(pid, 0) != 0 && errno == ESRCH) break;
     for (auto& [name, member] : members) {
-      if (has_lost_daemon(member)) member = join_scope(socket, name, settings);
+      if (has_lost_daemon(member)) member = join_scope(socket, name);
     }
     auto rank = accept_channel(listener);
     if (!rank) continue;
@@ -70,7 +67,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
     if (!request) continue;
     const std::string name = request->field(0);
     if (first.empty()) first = name;
-    if (!members.contains(name)) members.emplace(name, join_scope(socket, name, settings));
+    if (!members.contains(name)) members.emplace(name, join_scope(socket, name));
     const auto& member = members.at(first);
     rank->send(member ? Message{"held", {first}} : Message{"fail", {member.error()}});
   }
@@ -79,7 +76,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
 
 // Starts the holder that `key` names, unless it runs. It ends with the process `pid`.
 Outcome<std::string> ask_holder(const char* socket, const std::string& name, const std::string& key,
-                                pid_t pid, const obj_scope_options* settings = nullptr) {
+                                pid_t pid) {
   const std::string address = "objrun-scope-" + digest(key);
   std::optional<Channel> holder;
   while (!holder) {
@@ -95,7 +92,7 @@ Outcome<std::string> ask_holder(const char* socket, const std::string& name, con
       sigset_t all;
       ::sigfillset(&all);
       ::sigprocmask(SIG_SETMASK, &all, nullptr);
-      if (::fork() == 0) hold_scopes(socket, settings, pid, process.get(), listener->get());
+      if (::fork() == 0) hold_scopes(socket, pid, process.get(), listener->get());
       ::_exit(0);
     }
     ::waitpid(child, nullptr, 0);
@@ -134,16 +131,8 @@ Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string&
                     launch.launcher.pid());
 }
 
-// The rank holds it too, since a loader's worker may end long before its Refs are read.
-void export_attempt_scope(const char* socket, const std::string& attempt) {
-  const std::string name =
-      current_environment()["OBJD_SCOPE"] + "/attempt-" + digest(attempt).substr(0, 16);
-  obj_scope_options settings = OBJ_SCOPE_OPTIONS_INIT;
-  settings.grace_ms = kAttemptGraceMs;
-  const auto held =
-      ask_holder(socket, name, obj::to_hex(obj::random_object_id()), ::getpid(), &settings);
-  if (!held) return complain("the rank runs without the scope " + name + ": " + held.error());
-  ::setenv(kRefScopeVariable, name.c_str(), 1);
+void export_chosen_scope(const std::string& name) {
+  for (const char* variable : {"OBJD_SCOPE", "OBJRUN_SCOPE"}) ::setenv(variable, name.c_str(), 1);
 }
 
 }  // namespace objrun

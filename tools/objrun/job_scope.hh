@@ -12,8 +12,6 @@ namespace objrun {
 
 using objtool::kOwnStoreScope;
 
-inline constexpr const char* kRefScopeVariable = "OBJRUN_REF_SCOPE";
-
 // The user has set OBJD_SCOPE to the empty text.
 bool is_scope_declined();
 
@@ -29,9 +27,7 @@ Outcome<std::string> hold_scope_until_exit(const char* socket, const std::string
 Outcome<std::string> hold_scope_for_agent(const char* socket, const std::string& name,
                                           const Launch& launch);
 
-// Names the scope of Python's Refs in OBJRUN_REF_SCOPE, and holds it until this process ends. All
-// ranks of an attempt pass the same `attempt`, and the next attempt another. REQUIRES: OBJD_SCOPE
-// names the job's scope. A failure is printed, and leaves the Refs to that scope.
-void export_attempt_scope(const char* socket, const std::string& attempt);
+// Names a scope that objrun has chosen, and not the user. Python's Refs stay out of such a scope.
+void export_chosen_scope(const std::string& name);
 
 }  // namespace objrun

@@ -20,6 +20,9 @@ inline std::string digest(const std::string& text) {
   return obj::to_hex(obj::object_id_from_name(text));
 }
 
+// Equal on all ranks of a launch. libobj keeps the runs of a stream apart by it.
+inline constexpr const char* kLaunchVariable = "OBJRUN_LAUNCH";
+
 struct Launch {
   Options options;
   Job job;  // its id is a digest

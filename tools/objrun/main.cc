@@ -141,10 +141,9 @@ void export_rank(const Job& job) {
 }
 
 // Ranks that cannot tell their job would each get a scope, and lose each other's objects.
-void export_attached_scope(const Options& options, const char* socket) {
+void export_attached_scope(const Outcome<Launch>& launch, const char* socket) {
   if (is_scope_declined()) return;
   const char* const given = std::getenv("OBJD_SCOPE");
-  const auto launch = describe_launch(options);
   if (given == nullptr && !launch) return;
   const std::string name = given != nullptr ? given : "job-" + launch->job.id.substr(0, 16);
   const auto held = launch && !launch->agent.empty() ? hold_scope_for_agent(socket, name, *launch)
@@ -152,10 +151,22 @@ void export_attached_scope(const Options& options, const char* socket) {
   if (!held) {
     return complain("the job runs without holding the scope " + name + ": " + held.error());
   }
-  ::setenv("OBJD_SCOPE", held->c_str(), 1);
-  if (given != nullptr || launch->agent.empty()) return;
-  export_attempt_scope(socket, launch->job.id + " " + std::to_string(launch->job.ranks) + " " +
-                                   current_environment()["TORCHELASTIC_RESTART_COUNT"]);
+  if (given == nullptr) export_chosen_scope(*held);
+}
+
+// No coordinator numbers these launches, so it takes what all hosts are sure to agree on.
+std::string name_attached_launch(const Launch& launch) {
+  const Job& job = launch.job;
+  Environment environment = current_environment();
+  if (!launch.agent.empty() && job.local_ranks == job.ranks) {
+    return launch.agent + environment["TORCHELASTIC_RESTART_COUNT"];
+  }
+  const bool has_master =
+      job.ranks > 1 && environment.contains("MASTER_PORT") &&
+      (job.launcher == LauncherKind::kTorchrun || job.launcher == LauncherKind::kOther);
+  // The job's id has the master's address too, which hosts may spell differently.
+  return has_master ? environment["TORCHELASTIC_RUN_ID"] + " " + environment["MASTER_PORT"]
+                    : job.id;
 }
 
 // Returns only on failure.
@@ -177,7 +188,9 @@ std::string run_attached(const Options& options) {
   ::setenv("OBJD_SOCKET", socket.c_str(), 1);
   // The machine's daemon works under any launcher, also one that objrun does not know.
   if (const auto job = identify_job(job_environment({}), host, {})) export_rank(*job);
-  export_attached_scope(options, is_own ? nullptr : socket.c_str());
+  const auto launch = describe_launch(options);
+  export_attached_scope(launch, is_own ? nullptr : socket.c_str());
+  if (launch) ::setenv(kLaunchVariable, digest(name_attached_launch(*launch)).c_str(), 1);
   execute(options.command);
 }
 

@@ -9,7 +9,7 @@
 //     guest                      so does a program that joins
 //     end | linger               the program has ended; linger: hold me until the job is over
 //   supervisor to wrapper
-//     run SOCKET LAUNCHES        start the program; so many launches came before it on this host
+//     run SOCKET NUMBER          start the program; NUMBER is that of the last begin, or 0
 //     later                      this rank has run before: ask again when the connection closes
 //     note TEXT                  print this error
 //     warn TEXT                  print this; the store goes on
@@ -36,7 +36,7 @@
 //     start NODE_ID DIRECTORY [OLD]         start the daemon, or move it to this directory; without
 //                                DIRECTORY it runs one; OLD: some host brings a daemon along
 //     call JOB                   the hosts of a later launch gather; also the answer to launch
-//     begin JOB                  all of them are ready
+//     begin JOB NUMBER           all of them are ready; NUMBER grows if all have launched anew
 //     forget NODE_ID             to the leading host: that node is no part of the launch
 //     vacant | taken             all hosts are done; the answer to launch if another came first
 //     rest                       all hosts are idle, but some are held

@@ -179,7 +179,6 @@ class Supervisor {
   void follow_later_launch() {
     const auto request = state_.take_launch();
     if (!request) return;
-    later_launches_++;
     launch_.job.id = request->field(RankField::kJob);
     launch_.job.rank = request->number(RankField::kRank);
     launch_.job.ranks = request->number(RankField::kRanks);
@@ -217,7 +216,7 @@ class Supervisor {
         tell_coordinator(delivery.message);
       } else if (wrappers_.contains(delivery.to)) {
         Message message = delivery.message;
-        if (message.verb == "run") message.fields.push_back(std::to_string(later_launches_));
+        if (message.verb == "run") message.fields.push_back(std::to_string(launch_number_));
         wrappers_.at(delivery.to).send(message);
       }
     }
@@ -272,6 +271,8 @@ class Supervisor {
     Channel& coordinator = membership_->coordinator();
     while (const auto message = coordinator.receive()) {
       if (message->verb == "call") on_call();
+      if (message->verb == "start") launch_number_ = 0;
+      if (message->verb == "begin") launch_number_ = message->number(1);
       if (message->verb == "forget") {
         Daemon::forget_node(plan_.socket, message->number(0));
       } else if (message->verb != "start") {
@@ -431,8 +432,8 @@ class Supervisor {
   std::unique_ptr<Membership> membership_;  // null while this host has no coordinator
   DaemonPlan plan_;
   Daemon daemon_;
-  std::string directory_;  // HOST:PORT, when the daemon was last ready
-  uint64_t later_launches_ = 0;
+  std::string directory_;       // HOST:PORT, when the daemon was last ready
+  uint32_t launch_number_ = 0;  // as the present coordinator counts
   uint64_t ready_deadline_ns_ = 0;
   uint64_t call_deadline_ns_ = obj::kForeverNs;
   uint64_t directory_deadline_ns_ = 0;

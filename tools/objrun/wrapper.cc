@@ -27,7 +27,7 @@ constexpr const char* kLauncherEnded = "the launcher has ended";
 struct Admission {
   Channel supervisor;
   std::string socket;
-  std::string earlier_launches;
+  std::string launch_number;
 };
 
 std::string supervisor_name(const Launch& launch) {
@@ -209,14 +209,10 @@ std::string run_wrapped(const Launch& launch) {
   Channel& supervisor = admission->supervisor;
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);
   ::setenv(objtool::kOwnSocketVariable, admission->socket.c_str(), 1);
-  ::unsetenv(kRefScopeVariable);  // of an objrun around this one
-  if (!is_scope_declined()) {
-    ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);
-    if (launch.may_restart()) {
-      export_attempt_scope(admission->socket.c_str(),
-                           launch.job.id + " " + admission->earlier_launches);
-    }
-  }
+  if (!is_scope_declined()) export_chosen_scope(kOwnStoreScope);
+  // The number is that of the job's launch, which may change while a guest's ranks start.
+  const std::string number = launch.is_guest() ? "" : admission->launch_number;
+  ::setenv(kLaunchVariable, digest(launch.job.id + " " + number).c_str(), 1);
   Program program;
   if (const auto started = program.start(launch.options.command); !started) {
     return started.error();

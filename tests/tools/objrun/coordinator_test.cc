@@ -113,7 +113,8 @@ TEST_F(CoordinatorTest, begins_a_launch_only_when_its_dead_daemons_are_back) {
   tell(2, {"down"});
   tell(1, {"launch", {"next", "2", "4"}});
   EXPECT_EQ(tell(2, {"launch", {"next", "2", "4"}}), (Deliveries{{2, {"call", {"next"}}}}));
-  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"begin", {"next"}}}, {2, {"begin", {"next"}}}}));
+  EXPECT_EQ(tell(2, {"ready"}),
+            (Deliveries{{1, {"begin", {"next", "1"}}}, {2, {"begin", {"next", "1"}}}}));
 }
 
 TEST_F(CoordinatorTest, waits_for_the_directory_although_its_host_has_no_ranks) {
@@ -121,7 +122,7 @@ TEST_F(CoordinatorTest, waits_for_the_directory_although_its_host_has_no_ranks) 
   tell(1, {"down"});
   EXPECT_EQ(tell(2, {"launch", {"next", "2", "2"}}).back(), (Delivery{2, {"call", {"next"}}}));
   EXPECT_EQ(tell(2, {"ready"}), Deliveries{});
-  EXPECT_EQ(tell(1, {"ready", {"a:1"}}).back(), (Delivery{2, {"begin", {"next"}}}));
+  EXPECT_EQ(tell(1, {"ready", {"a:1"}}).back(), (Delivery{2, {"begin", {"next", "1"}}}));
 }
 
 TEST_F(CoordinatorTest, calls_again_and_waits_for_all_if_the_directory_dies_in_a_roll_call) {
@@ -130,15 +131,31 @@ TEST_F(CoordinatorTest, calls_again_and_waits_for_all_if_the_directory_dies_in_a
   EXPECT_EQ(tell(1, {"down"}), (Deliveries{{1, {"call", {"next"}}}, {2, {"call", {"next"}}}}));
   tell(1, {"launch", {"next", "2", "4"}});
   EXPECT_EQ(tell(1, {"ready", {"a:1"}}), Deliveries{});
-  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"begin", {"next"}}}, {2, {"begin", {"next"}}}}));
+  EXPECT_EQ(tell(2, {"ready"}),
+            (Deliveries{{1, {"begin", {"next", "1"}}}, {2, {"begin", {"next", "1"}}}}));
 }
 
 TEST_F(CoordinatorTest, does_not_forget_a_node_that_is_starting_again) {
   form();
   tell(2, {"down"});
   const Deliveries told = tell(1, {"launch", {"next", "2", "2"}});
-  EXPECT_EQ(told.back(), (Delivery{2, {"begin", {"next"}}}));
+  EXPECT_EQ(told.back(), (Delivery{2, {"begin", {"next", "1"}}}));
   for (const Delivery& each : told) EXPECT_NE(each.message.verb, "forget");
+}
+
+TEST_F(CoordinatorTest, numbers_a_launch_anew_unless_a_host_goes_on_with_the_last) {
+  form();
+  const Message launch{"launch", {"same", "2", "4"}};
+  const Message here{"here", {"same", "2"}};
+  const auto number_after = [&](const Message& second_host) {
+    tell(1, launch);
+    tell(1, here);  // a host with an agent also answers its own call
+    return tell(2, second_host).back().message.field(1);
+  };
+  EXPECT_EQ(number_after(here), "0");
+  EXPECT_EQ(number_after(launch), "1");
+  EXPECT_EQ(number_after(here), "1");
+  EXPECT_EQ(number_after(launch), "2");
 }
 
 }  // namespace objrun::coordinator_test

@@ -45,6 +45,25 @@ time.sleep(float(sys.argv[1]))
 print(len(batch.get()) >> 20, flush=True)
 os.kill(os.getpid(), signal.SIGKILL)
 """
+# The old job has only rank 0, which ends. In the new one, rank 1 comes first.
+STREAM = """import objd, sys
+store = objd.connect()
+def write(rank):
+    stream = store.stream_writer("field", rank=rank, ranks=2, timeout=60)
+    stream.put(sys.argv[1])
+    return stream
+if sys.argv[1] == "guest":
+    with store.stream_reader("field", timeout=60) as stream:
+        try:
+            step = stream.next()
+            print(step.get(0), step.get(1))
+        except objd.LostError:
+            print("lost")
+elif sys.argv[1] == "old":
+    write(0).close()
+else:
+    write(1).abort()
+"""
 
 
 class Restarts(jobs.JobTest):
@@ -228,7 +247,7 @@ class Restarts(jobs.JobTest):
             self.assertRegex(self.outputs([agent])[0], "^10\n")
         agent.kill()
 
-    def test_refs_outlive_their_worker_but_not_their_attempt(self):
+    def test_refs_outlive_their_worker_but_not_their_last_copy(self):
         self.expect_refs_to_end_with_their_attempt(pause_s=6)  # beyond the grace period
         self.await_clean()
 
@@ -283,6 +302,35 @@ class Restarts(jobs.JobTest):
         self.finish(moved)
         self.assertEqual(self.finish(guest), "b\n")
         self.await_clean()
+
+    def test_a_new_launch_does_not_complete_the_stream_of_the_last(self):
+        self.prepare_python()
+        (self.folder / "stream.py").write_text(STREAM)
+        guest = self.start(f"on host1 objrun {SMALL} --join heat python3 stream.py guest")
+        for launch in ("old", "new"):
+            self.finish(self.named("host1", f"python3 stream.py {launch}"))
+        self.assertEqual(self.finish(guest), "lost\n")
+
+    def test_the_hosts_of_a_launch_agree_on_its_name_and_the_next_has_another(self):
+        guest = self.guest("host3")
+        text = "await joined; echo $OBJRUN_LAUNCH; exit 3"
+        launches = []
+        for hosts in (("host1", "host2"), ("host1", "host2"), ("host3", "host1")):
+            ranks = [self.named(host, text, f"--rank {number} --ranks 2")
+                     for number, host in enumerate(hosts)]
+            launches.append({self.finish(rank, 3) for rank in ranks})
+        self.assertEqual([len(names) for names in launches], [1, 1, 1])
+        self.assertEqual(len(set.union(*launches)), 3)
+        guest.kill()
+
+    def test_each_attempt_of_an_agent_has_its_own_launch(self):
+        for prepare in (lambda: None, self.attach):
+            prepare()
+            agent = self.agent("host1")
+            for restarts in range(2):
+                self.start_worker(agent, "echo $OBJRUN_LAUNCH", restarts=restarts)
+            self.assertEqual(len(set(self.outputs([agent] * 2))), 2)
+            agent.kill()
 
     def test_numbered_ranks_adopt_the_store_of_a_guest_on_another_host(self):
         guest = self.guest("host3")
