@@ -19,6 +19,7 @@ from typing import Any, Protocol
 from objd._core import Id
 from objd._errors import Error, ExistsError, UnavailableError
 from objd._losses import Losses
+from objd._refs import _scopes
 
 _RECONNECT_SECONDS = 0.5
 # A function may wait for other lost objects, so several must run at once.
@@ -201,6 +202,7 @@ class _Rebuilder:
             raise UnavailableError("no daemon of this process is running", recipe.key)
         options: dict[str, Any] = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
         options["rebuild"] = recipe.function
+        _scopes.follow_rebuild(store.socket, recipe.scope)
         # The put uses a new store, so that the process does not stay a member of the scope.
         writer = type(store)(store.socket)
         with contextlib.closing(writer), contextlib.suppress(ExistsError):

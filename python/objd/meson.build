@@ -40,7 +40,7 @@ foreach name : ['__init__.py', '_async_store.py', '_base_store.py', '_core.pyi',
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')
 endforeach
-foreach folder : ['_calls', '_device', '_reads', '_values', 'kv', 'torch', 'vllm']
+foreach folder : ['_calls', '_device', '_reads', '_refs', '_values', 'kv', 'torch', 'vllm']
   subdir(folder)
 endforeach
 

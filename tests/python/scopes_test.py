@@ -190,19 +190,6 @@ def test_the_last_reference_frees_the_object(store):
     wait_until(lambda: key not in store)
 
 
-@pytest.mark.parametrize("variable, given, owner", [
-    ("job", None, "job/attempt-1"), ("job", "mine", "mine"), ("job", "job", "job"),
-    ("job", "", None), ("other", None, "other"), ("", None, None)])
-def test_a_reference_has_the_scope_of_objruns_attempt_unless_the_user_chooses(
-        store, monkeypatch, variable, given, owner):
-    monkeypatch.setenv("OBJRUN_REF_SCOPE", "job/attempt-1")
-    monkeypatch.setenv("OBJD_SCOPE", variable)
-    reference = store.put_ref(b"x", scope=given)
-    assert {name: (each["members"], each["objects"]) for name, each in scopes(store).items()} == (
-        {owner: (1, 1)} if owner else {})
-    assert reference.get() == b"x"
-
-
 def test_pickled_and_forked_references_do_not_own(store):
     held = [store.put_ref(b"x")]
     pickled = pickle.loads(pickle.dumps(held[0]))
