@@ -42,6 +42,7 @@ class FakeFabric {
   bool carries_claims = true;
   uint32_t steps_max = 4;                            // of one read
   uint32_t failures_per_1000 = 0;                    // reads that fail although the owner lives
+  uint32_t refusals_per_1000 = 0;                    // reads that find no room for a connection
   std::set<std::pair<uint32_t, uint32_t>> dropping;  // links, from one node to another
   uint32_t silent_steps_max = 0;  // a read that such a link stalls for so long fails; 0: never
   // The reads from or by such a node take so many more steps, one after the other. Bytes arrive in
@@ -125,6 +126,7 @@ class FakeReads : public ReadTransport {
     RecordSource::Ticket ticket = 0;
     std::shared_ptr<std::optional<Result<RecordReply>>> reply{};  // null: no record was asked for
     uint32_t silent_steps = 0;
+    bool has_dialled = false;
     uint32_t slow_steps = 0;
 
     ReadCookie cookie() const { return is_check ? check.cookie : read.cookie; }
@@ -162,6 +164,10 @@ class FakeReads : public ReadTransport {
     if (owner == nullptr || is_cut_off_ || owner->is_cut_off_ ||
         !connected_.contains(flight.copy().node)) {
       return complete(flight, ErrorCode::kDisconnected);
+    }
+    if (!std::exchange(flight.has_dialled, true) && fabric_.refusals_per_1000 > 0 &&
+        fabric_.random() % 1000 < fabric_.refusals_per_1000) {
+      return complete(flight, ErrorCode::kLimit);
     }
     owner->has_event = true;
     if (flight.hurried) return complete(flight, ErrorCode::kCancelled);

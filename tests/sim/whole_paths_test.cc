@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <memory>
@@ -128,6 +129,33 @@ TEST_P(Paths, nothing_is_remembered_of_a_dead_node) {
   cluster_.run_ms(FailedPaths::kLongestProbeNs / kMs);
   EXPECT_EQ(count_slow_reads(2, 20'000), 0U);
   EXPECT_TRUE(reader().objects.driver.peers().failed_paths().empty());
+}
+
+TEST_P(Paths, a_read_that_finds_no_room_for_a_connection_waits_until_its_deadline) {
+  cluster_.fabric.refusals_per_1000 = 1000;
+  const bool is_range = GetParam() == Call::kRange;
+  const uint64_t until_ns = cluster_.now_ns() + 40'000 * kMs;
+  session::RangeLane& lane = reader().range_lanes[0];
+  if (is_range) {
+    // As libobj does, which passes the last verdict back.
+    EXPECT_FALSE(read_next(100));
+    for (; cluster_.now_ns() < until_ns; cluster_.run_ms(1'000)) {
+      await(reader(), reader().ask(op::ReadRanges{0, 1, 100}));
+      const auto failure = std::bit_cast<session::RangeFailure>(lane.results[0]);
+      ASSERT_EQ(failure.verdict, session::RangeVerdict::kBusy);
+      ASSERT_EQ(failure.flags & session::kRangeIsFinal, 0U);
+    }
+  } else {
+    const uint32_t tag = reader().ask(op::Get{whole_id(kObjects), 40'000, 0});
+    cluster_.run_ms(39'900);
+    ASSERT_EQ(reader().answer(tag), nullptr);
+    const auto& answer = await(reader(), tag);
+    EXPECT_EQ(answer.completion.outcome, session::Outcome::kTimeout);
+    EXPECT_TRUE(answer.detail.contains(to_string(ErrorCode::kLimit))) << answer.detail;
+  }
+  EXPECT_TRUE(reader().objects.driver.peers().failed_paths().empty());
+  cluster_.fabric.refusals_per_1000 = 0;
+  EXPECT_TRUE(read_next(1'000));
 }
 
 INSTANTIATE_TEST_SUITE_P(Calls, Paths,

@@ -26,6 +26,7 @@
 #include "tests/sim/fault_plan.hh"
 #include "tests/sim/folder_files.hh"
 #include "tests/sim/gone_members.hh"
+#include "tests/sim/long_names.hh"
 #include "tests/sim/promises.hh"
 #include "tests/sim/random_clients.hh"
 #include "tests/sim/recorded_cluster.hh"
@@ -48,7 +49,8 @@ class RandomRun {
         shape_(any_shape()),
         site_(seed, shape_,
               [this] { return (static_cast<int64_t>(dice_.below(3)) - 1) * kHourNs; }),
-        folder_(seed + 1, site_) {
+        folder_(seed + 1, site_),
+        meets_limits_(seed % 3 == 0) {
     FakeFabric& fabric = site_.cluster.fabric;
     fabric.proves = dice_.chance(50);
     fabric.via = fabric.proves ? ReadVia::kUcx : ReadVia::kVerbs;
@@ -76,6 +78,10 @@ class RandomRun {
     for (int round = 0; round < kRounds && is_serving; round++) {
       if (round > 0 && dice_.chance(50)) clients_.shrink_job();
       expect(clients_.start_job(), "a scope could not be opened");
+      if (meets_limits_ && round + 1 == kRounds) {
+        long_names_at_ = site_.now() + 900 * kMs;
+        site_.cluster.fabric.refusals_per_1000 = 50;
+      }
       work_under(plan_.any_episodes(site_.now() + 1'000 * kMs, site_.leader(), site_.living(),
                                     site_.spares()));
       is_serving = recover();
@@ -189,7 +195,7 @@ class RandomRun {
       if (first == kFirst) run_for(dice_.below(RecordedCluster::kRetentionS) * 1'000 * kMs);
     }
     for (const uint32_t node : nodes_in(site_.living() & shape_.with_storage)) {
-      std::ranges::copy(site_.fill_disk_with_cache(node), std::back_inserter(cached_));
+      std::ranges::copy(site_.fill_disk_with_cache(node), std::back_inserter(unrecorded_));
     }
     site_.set_faults(kill_of_the_leader().faults);
     site_.set_faults({});
@@ -257,6 +263,7 @@ class RandomRun {
       if (shape_.is_pooled) clients_.squeeze(dice_.chance(60));
       clients_.burst();
       folder_.act();
+      if (site_.now() >= long_names_at_) put_long_names();
       // A fault meets the burst's messages on their way.
       for (uint32_t steps = dice_.below(8); steps > 0; steps--) site_.step();
       update_faults(episodes, is_active);
@@ -264,6 +271,20 @@ class RandomRun {
     }
     if (shape_.is_pooled) clients_.squeeze(true);
     clients_.is_working = false;
+    site_.cluster.fabric.refusals_per_1000 = 0;
+  }
+
+  // They are no part of the history, but the cluster must serve beside them and free them all.
+  void put_long_names() {
+    const uint32_t node = clients_.any_node();
+    if (!site_.takes_calls(node)) return;
+    long_names_at_ = kNever;
+    events_["bursts of long names"]++;
+    site_.note("node " + std::to_string(node) + " puts long names");
+    const Attributes kind = dice_.one_of(std::array{Attributes{}, Attributes{.is_exclusive = true},
+                                                    Attributes{.is_replacing = true}});
+    for (const NamedPut& put : begin_long_puts(site_.cluster.node(node), kind, 130))
+      unrecorded_.push_back(put.id);
   }
 
   void update_faults(const std::vector<Episode>& episodes, std::vector<bool>& is_active) {
@@ -429,8 +450,9 @@ class RandomRun {
   }
 
   void remove_everything() {
-    std::ranges::copy(folder_.ids(), std::back_inserter(cached_));
-    for (const ObjectId& id : cached_) site_.cluster.node(clients_.any_node()).ask(op::Delete{id});
+    std::ranges::copy(folder_.ids(), std::back_inserter(unrecorded_));
+    for (const ObjectId& id : unrecorded_)
+      site_.cluster.node(clients_.any_node()).ask(op::Delete{id});
     for (uint32_t name = 0; name < clients_.names(); name++)
       site_.calls.erase(clients_.any_node(), name);
     const auto kept = [&] {
@@ -504,11 +526,13 @@ class RandomRun {
   const Shape shape_;
   RecordedCluster site_;
   FolderFiles folder_;
+  const bool meets_limits_;  // of the length of names, and of connections
+  Time long_names_at_ = kNever;
   RandomClients clients_{dice_, shape_, site_};
   FaultPlan plan_{dice_, shape_};
   std::vector<Violation> found_;
   Tally events_;
-  std::vector<ObjectId> cached_;
+  std::vector<ObjectId> unrecorded_;
   int followers_at_last_ = 0;
 };
 
@@ -578,6 +602,7 @@ TEST(Workload, keeps_the_promises) {
                                 {"followers at the last version", 20},
                                 {"old clusters", 1},
                                 {"scale-ins", 1},
+                                {"bursts of long names", 2},
                                 {"returns of former members", 1},
                                 {"nodes that left for good", 5},
                                 {"lists over the limit", 1},

@@ -322,6 +322,28 @@ TEST(UcxReads, idle_readers_give_way_to_new_ones_and_come_back) {
   EXPECT_TRUE(can_read(*readers.front()));
 }
 
+TEST(UcxReads, a_read_without_room_for_its_connection_names_the_limit) {
+  for (const bool is_owner_full : {true, false}) {
+    const UcxFabricOptions one_place{.peers_max = 1};
+    ReadPeer owner(kOwner, 4096, is_owner_full ? one_place : UcxFabricOptions{});
+    ReadPeer reader({100, 1}, 4096, is_owner_full ? UcxFabricOptions{} : one_place);
+    ReadPeer other({101, 1}, 4096);
+    std::byte got{};
+    other.connect(is_owner_full ? owner : reader);
+    other.read(is_owner_full ? kOwner : SourceNode{100, 1}, 0, 0, {&got, 1});
+    ASSERT_TRUE(
+        run_until({&owner, &reader, &other}, [&] { return !other.completions.reads.empty(); }));
+    reader.connect(owner);
+    reader.read(kOwner, 0, 0, {&got, 1});
+    ASSERT_TRUE(
+        run_until({&owner, &reader, &other}, [&] { return !reader.completions.reads.empty(); }));
+    const Result<ReadProof>& read = reader.completions.reads.at(0);
+    ASSERT_FALSE(read.has_value());
+    EXPECT_EQ(read.error().code, ErrorCode::kLimit);
+    EXPECT_TRUE(std::string_view(read.error().where).contains("limit of open files"));
+  }
+}
+
 TEST(UcxReads, ten_thousand_small_reads_at_once) {
   ReadPeer owner(kOwner, 40'960'000), reader(kReader);
   reader.connect(owner);
