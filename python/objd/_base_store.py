@@ -96,7 +96,8 @@ class BaseStore(Client):
 
         The options are those of put(), but for `rebuild` and `if_version`; one `timeout` covers the
         batch. All items are tried, and then the first failure is raised. With
-        return_exceptions=True, the result has None or an exception for each item.
+        return_exceptions=True, the result has None or an exception for each item. An iterator may
+        reuse its buffers, so its items are copied first; those of a dict or a list are not.
         """
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
                              replicas, durable, replace, visible)

@@ -23,7 +23,8 @@ foreach name : ['early_library', 'copy_threads', 'clock',
                 'idle', 'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
-                'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart']
+                'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart',
+                'pointers', 'round_trips']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],

@@ -10,6 +10,8 @@ import numpy as np
 import pytest
 
 import support
+from kv_pages import TIMEOUTS
+from objd.kv import PrefixCache
 
 
 class Node(ctypes.Structure):
@@ -78,6 +80,16 @@ def test_a_buffer_of_pointers_is_refused(store, name):
 def test_other_buffers_are_not_mistaken_for_pointers(store, buffer):
     store.put_buffers({"taken": [buffer]}, replace=True)
     assert store.read("taken") == bytes(memoryview(buffer))
+
+
+@pytest.mark.parametrize("count", [1, 20])  # many small parts are copied in another way
+def test_a_page_with_pointers_is_refused(store, count):
+    page = [np.zeros(2) for _ in range(count)] + [POINTERS["objects"]()]
+    with PrefixCache(f"pages{count}", store.socket, **TIMEOUTS) as cache:
+        assert cache.write(["key"], [page]).result() == [False]
+        assert cache.write(["key"], [bytes(16 * count + 16)]).result() == [True]
+        assert cache.read(["key"], [page]).result() == [False]
+    assert page[-1].tolist() == ["a", "b"]
 
 
 def test_get_into_fills_an_array_of_objects_with_a_stored_one(store):

@@ -132,6 +132,15 @@ class DeviceLists:
         _device_pages.copy_parts(staging, [each.tensor for each in parts], memory, up)
 
 
+def _describe_buffers(parts: list[Any]) -> bytes | None:
+    """Replaces each part by a view. A check of each would cost as much as its copy."""
+    table = _core.describe_pieces(parts, _PIECE_BYTES_MAX)
+    if table is not None:
+        for view in {each.format: each for each in parts}.values():
+            _buffers.source(view)  # raises for pointers
+    return table
+
+
 def _describe_tensors(parts: list[Any]) -> bytes | None:
     """Like describe_pieces(). It asks PyTorch little, since a call may have 100,000 parts."""
     torch = sys.modules["torch"]
@@ -161,7 +170,7 @@ class PieceLists:
             if len(parts) < _PIECES_MIN:
                 return None
             table = (_describe_tensors(parts) if _buffers.is_tensor(parts[0])
-                     else _core.describe_pieces(parts, _PIECE_BYTES_MAX))
+                     else _describe_buffers(parts))
             if table is None:
                 return None
             tables.append(table)
