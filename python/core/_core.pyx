@@ -19,7 +19,7 @@ from libc.errno cimport errno
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint32_t, uint64_t, uintptr_t
 from libc.stdlib cimport free, getenv
-from libc.string cimport memcmp, memcpy, memset, strcmp, strerror, strlen
+from libc.string cimport memcmp, memcpy, memset, strerror, strlen
 from posix.stdlib cimport posix_memalign
 
 from libobj cimport *

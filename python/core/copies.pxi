@@ -10,7 +10,9 @@ THREADED_COPY_BYTES = THREADED_BYTES
 cdef uint32_t copy_flags():
     """Returns OBJ_COPY_THREADS, unless the environment turns the threads off."""
     cdef const char* setting = getenv("OBJD_COPY_THREADS")
-    return 0 if setting != NULL and strcmp(setting, "0") == 0 else OBJ_COPY_THREADS
+    if setting != NULL and (<bytes>setting).strip().lower() in (b"0", b"no", b"false", b"off"):
+        return 0
+    return OBJ_COPY_THREADS
 
 
 cdef inline obj_copy_part copy_part(void* target, const void* source, size_t size) noexcept nogil:

@@ -203,6 +203,12 @@ def test_the_setting_turns_the_threads_off(prepare, monkeypatch):
     assert not run(prepare)
 
 
+@pytest.mark.parametrize("word", ["no", "False", "OFF"])
+def test_the_setting_may_be_a_word(word, monkeypatch):
+    monkeypatch.setenv("OBJD_COPY_THREADS", word)
+    assert not run(put_bytes)
+
+
 def test_a_caller_with_one_cpu_copies_alone():
     before = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {min(before)})

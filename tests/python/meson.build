@@ -19,12 +19,13 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['early_library', 'copy_threads', 'clock',
-                'idle', 'limits', 'listing', 'update', 'direct_returns', 'spread', 'newer', 'streams',
-                'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
-                'recency', 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
-                'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable', 'habits', 'sharing', 'filling', 'registered', 'restart',
-                'pointers', 'round_trips']
+foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'listing', 'update',
+                'direct_returns', 'spread', 'newer', 'streams', 'values', 'pins', 'drafts',
+                'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual', 'recency',
+                'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv',
+                'kv_engines', 'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable',
+                'habits', 'sharing', 'filling', 'registered', 'restart', 'pointers', 'round_trips',
+                'kv_dtypes', 'kv_model_files']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
