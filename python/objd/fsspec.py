@@ -17,6 +17,7 @@ from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 from objd import _naming
 from objd._files import PART_BYTES, Files, Upload, Version, os_error, stale
 from objd._orphans import INTENTS
+from objd._reads import _allocations
 
 __all__ = ["FileSystem"]
 
@@ -357,6 +358,7 @@ class _Reader(AbstractBufferedFile):
 
     def readinto(self, buffer: Any) -> int:
         target = memoryview(buffer).cast("B")[:max(self.size - self.loc, 0)]
+        _allocations.check([target])
         if self.closed or len(target) < self.blocksize:
             return int(super().readinto(target))
         self._files.read_into(self._file, self.loc, target)

@@ -21,6 +21,7 @@ from ray.experimental import (
 from objd import _naming
 from objd._core import Ticket
 from objd._errors import DisconnectedError, Error, ScopeEndedError
+from objd._reads import _allocations
 from objd._store import Store, connect
 from objd._values import _filling
 
@@ -115,6 +116,7 @@ class Transport(TensorTransportManager):
             raise stored.outcome
         with self._connected() as store:
             if target_buffers:
+                _allocations.check(target_buffers)
                 _filling.fill(tuple(target_buffers),
                               store._pin(stored.outcome, self._timeout, if_exists=True))
                 return list(target_buffers)

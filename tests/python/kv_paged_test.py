@@ -150,7 +150,7 @@ def test_a_failed_connect_does_not_make_the_loop_wait_for_the_next(monkeypatch):
         with pytest.raises(ConnectionError, match="second"):
             await late
 
-    monkeypatch.setattr(_link, "connect", connect)
+    monkeypatch.setattr(_link, "connect_alone", connect)
     link = _link.Link(None, DEADLINE)
     asyncio.run(overtake())
     link.close()

@@ -242,3 +242,32 @@ def test_the_code_of_the_guide_runs_and_the_reference_is_whole():
     reference = (docs / "reference/serving.md").read_text()
     names = objd.kv.__all__ + dir(PrefixCache) + dir(objd.kv.LMCacheConnector)
     assert [name for name in names if name[0] != "_" and name not in reference] == []
+
+
+def test_a_cancelled_task_ends_only_with_the_read_of_its_pages(caches, nodes):
+    async def main():
+        with support.stopped(nodes[1]):
+            task = asyncio.ensure_future(caches[1].read(KEYS, pages))
+            for _ in range(3):
+                assert not (await asyncio.wait([task], timeout=0.05))[0]
+                task.cancel()
+        await asyncio.wait([task])
+        assert task.cancelled() and pages == PAGES
+
+    pages = slots(caches[1].allocate(4 * PAGE))
+    asyncio.run(main())
+
+
+def test_a_childs_cache_reads_no_page_into_what_its_parent_has_allocated(store):
+    def child():
+        with PrefixCache("m", store.socket, **TIMEOUTS) as own:
+            assert own.read(["a"], [memory]).result() == [False] and own.errors == 1
+            assert own.read(["a"], [own.allocate(PAGE)]).result() == [True]
+        yield
+
+    with PrefixCache("m", store.socket, **TIMEOUTS) as cache:
+        assert cache.write(["a"], PAGES[:1]).result() == [True]
+        memory = cache.allocate(PAGE)
+    with Child(child) as forked:
+        forked.step()
+    assert memory == bytes(PAGE)

@@ -12,6 +12,8 @@ from objd._device._device_bytes import Cut, DeviceBytes
 from objd._device._devices import Staging
 
 _Keys = tuple[str | Id, ...]
+_CUT_OFF = _errors.UnavailableError, _errors.TimedOutError
+_TOO_LATE = "the timeout ended before its turn came"
 
 
 def put(client: Client, keys: _Keys, objects: list[tuple[list[Any], bytes]], timeout: float | None,
@@ -25,12 +27,16 @@ def put(client: Client, keys: _Keys, objects: list[tuple[list[Any], bytes]], tim
         plans.append((group, parts, _device_bytes.rounds(map(_device_bytes.staged_bytes, parts))))
     yield _device_bytes.streams_of(part for parts, _ in objects for part in parts)
     outcomes: list[Exception | None] = []
+    is_cut_off = False  # each further call would wait for other nodes beyond the deadline
     with Staging() as staging:
         for are_small, run in itertools.groupby(plans, lambda plan: len(plan[2]) == 1):
             alike = list(run)
             small = _downloads(staging, ((parts, rounds[0]) for _, parts, rounds in alike))
             for group, parts, rounds in alike:
                 names = keys[group[0]:group[-1] + 1]
+                if is_cut_off and budget.is_spent():
+                    outcomes += [_errors.TimedOutError(_TOO_LATE, key) for key in names]
+                    continue
                 if are_small:
                     views = iter(next(small))
                     staged = [([next(views) for _ in objects[index][0]], objects[index][1])
@@ -47,6 +53,7 @@ def put(client: Client, keys: _Keys, objects: list[tuple[list[Any], bytes]], tim
                         names[0], call, _downloads(staging, ((parts, each) for each in rounds)))
                 budget.has_failed |= any(each and not isinstance(each, _errors.ExistsError)
                                          for each in outcomes[group[0]:])
+                is_cut_off |= any(isinstance(each, _CUT_OFF) for each in outcomes[group[0]:])
     return outcomes
 
 

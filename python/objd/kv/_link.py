@@ -12,7 +12,7 @@ from objd import _reports
 from objd._calls import _awaiting
 from objd._errors import Error, TimedOutError
 from objd._losses import Losses
-from objd._store import Store, connect
+from objd._store import Store, connect_alone
 
 _MFD_CLOEXEC = 1
 
@@ -167,7 +167,7 @@ class Link:
     def _ask(self) -> None:
         began, session = time.monotonic(), self._session
         try:
-            _reports.Node(connect(self._socket) if session is None else session.store)
+            _reports.Node(connect_alone(self._socket) if session is None else session.store)
         except Error:
             if time.monotonic() - began >= self._patience:
                 return
@@ -185,7 +185,7 @@ class Link:
         Calls may run before the pools are registered. Their reads then cost a copy.
         """
         try:
-            session = Session(connect(self._socket))
+            session = Session(connect_alone(self._socket))
         except Exception as error:
             return str(error)
         self._session = session

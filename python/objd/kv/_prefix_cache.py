@@ -17,8 +17,9 @@ from collections.abc import Generator, Iterable, Sequence
 from typing import Any
 
 from objd import _naming
-from objd._calls import _batches
+from objd._calls import _awaiting, _batches
 from objd._errors import ClosedError
+from objd._reads import _allocations
 from objd._reads._registered import File
 from objd.kv._calls import Call, Calls, Step
 from objd.kv._holds import Holds
@@ -33,7 +34,7 @@ _log = logging.getLogger("objd")
 
 
 class Hits(concurrent.futures.Future[list[bool]]):
-    """A future that a task may also await. Cancelling the task does not end the call.
+    """A future that a task may also await. A cancelled task first waits for a call with pages.
 
     It is a `concurrent.futures.Future` with a bool for each key. It cannot be cancelled, and the
     pages are in use until it is done. `size` is then the bytes of the pages that are True.
@@ -52,7 +53,9 @@ class Hits(concurrent.futures.Future[list[bool]]):
             self.result()
 
     def __await__(self) -> Generator[Any, None, list[bool]]:
-        return asyncio.wrap_future(self).__await__()
+        future = asyncio.wrap_future(self)
+        has_pages = self._pages is not None and bool(self._pages.sizes)
+        return (_awaiting.to_end(future) if has_pages else future).__await__()
 
 
 class Held(Hits):
@@ -151,7 +154,7 @@ class PrefixCache:
             file.truncate(size)
             memory = mmap.mmap(file.fileno(), size)
             self.register(file, memory)
-        return memoryview(memory)
+        return _allocations.claim(memoryview(memory))
 
     def register(self, file: int | File, memory: Any) -> None:
         """Like allocate(), but for the caller's shared mapping of a memfd or a file in /dev/shm.
@@ -267,6 +270,9 @@ class PrefixCache:
         names: list[str] = []
         try:
             names = [f"{self._prefix}{key}" for key in keys]
+            if step == self._calls.read and pages is not None:
+                pages = pages if isinstance(pages, Blocks) else list(pages)
+                _allocations.check(pages.layout._tensors if isinstance(pages, Blocks) else pages)
             transfer, labels = transfer_of(() if pages is None else pages,
                                            step == self._calls.write)
             hits._pages = transfer

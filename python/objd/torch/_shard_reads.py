@@ -18,6 +18,7 @@ from torch.distributed.checkpoint.planner import LoadItemType
 from objd import _reports, _tensors
 from objd._device import _devices
 from objd._errors import Error, NotFoundError, TimedOutError
+from objd._reads import _allocations
 from objd._store import Store
 
 MOST = 0.75  # of an object, so a whole copy moves at most a third more than its ranges
@@ -191,6 +192,7 @@ class ShardReads:
 
 def _resolve(part: _Part, planner: Any) -> Any:
     target = planner.resolve_tensor(part.item).detach()
+    _allocations.check([target])
     if target.shape != part.item.lengths:
         raise ValueError(f"{part.item.dest_index.fqn} has the shape {target.shape}, but the stored "
                          f"part has {part.item.lengths}")

@@ -376,6 +376,14 @@ def test_an_interrupted_call_leaves_no_copy_running_and_no_object(store, name, e
     store.put("new", b"the key is free")
 
 
+def test_a_batch_that_other_nodes_have_failed_starts_nothing_after_its_timeout(store, nodes, call):
+    tensor = zeros(3 * MIB)  # each takes a round of its own
+    with support.stopped(nodes[1]), support.stopped(nodes[2]), watching((copies := []).append):
+        outcomes = call(store, "put_many", {str(objd.Id.random()): tensor for _ in range(8)},
+                        replicas=2, timeout=0.2, return_exceptions=True)
+    assert all(outcomes) and sum(each.size for each in copies) <= 2 * tensor.nbytes
+
+
 def test_a_large_put_that_waits_for_room_can_time_out_or_be_cancelled():
     tensor = zeros(5 * MIB)
     with support.start() as store:

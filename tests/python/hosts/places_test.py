@@ -128,3 +128,25 @@ def test_a_result_of_ray(place):
     place.settle()
     [got] = objd.ray.Transport(place.reader).recv_multiple_tensors(place.name, stored, None)
     assert torch.equal(got, TABLE)
+
+
+def test_no_adapter_of_a_child_reads_into_what_its_parent_has_allocated(stores):
+    store, name = stores[0], uuid.uuid4().hex
+    buffer = store.allocate(TABLE.nbytes)
+    target = torch.frombuffer(buffer, dtype=TABLE.dtype).view(200, 300).t()
+    dcp.save({"w": TABLE}, storage_writer=CheckpointWriter(store, name))
+    store.put(f"{name}-value", TABLE)
+    FileSystem(store).pipe(f"{name}-file", b"small")
+
+    def child():
+        for read in (lambda: store.get_into(f"{name}-value", target),
+                     lambda: store.read_ranges_into([(f"{name}-value", 0, target)]),
+                     lambda: FileSystem(store).open(f"{name}-file").readinto(buffer),
+                     lambda: dcp.load({"w": target}, storage_reader=CheckpointReader(store, name))):
+            with pytest.raises((ValueError, dcp.CheckpointException), match="allocate"):
+                read()
+        yield
+
+    with support.Child(child) as forked:
+        forked.step()
+    assert buffer == bytes(len(buffer))
