@@ -51,7 +51,7 @@ def register(store: _naming.StoreLike = None) -> None:
 
 
 class _Stored(TensorTransportMetadata):
-    def __init__(self, tensors: list[Any], outcome: Ticket | Error) -> None:
+    def __init__(self, tensors: list[Any], outcome: Ticket | Exception) -> None:
         device = tensors[0].device if tensors else None
         super().__init__([(each.shape, each.dtype) for each in tensors],
                          device.type if device and _TAKES_TYPE else device)
@@ -104,7 +104,7 @@ class Transport(TensorTransportManager):
                     self._has_scope = True
                 store.put(key, list(gpu_object), scope=self._scope, timeout=self._timeout / 2)
                 return _Stored(gpu_object, store.ticket(key))
-        except Error as error:
+        except (Error, TypeError) as error:  # the latter for a sharded DTensor
             return _Stored(gpu_object, error.with_traceback(None))
 
     def send_multiple_tensors(self, *_: object) -> None:
@@ -112,7 +112,7 @@ class Transport(TensorTransportManager):
 
     def recv_multiple_tensors(self, obj_id: str, stored: _Stored, _: object,
                               target_buffers: list[Any] | None = None) -> list[Any]:
-        if isinstance(stored.outcome, Error):
+        if isinstance(stored.outcome, Exception):
             raise stored.outcome
         with self._connected() as store:
             if target_buffers:
