@@ -100,8 +100,9 @@ struct Link {
   bool is_late = false;                  // they have given up, and no lane has come up since
   LeaseNotices leases{};
 
-  std::string trouble{};    // why it is not up; empty while it is
-  bool is_told_up = false;  // what the log said last
+  std::optional<Error> no_room{};  // why its last dial failed, if a limit of connections did that
+  std::string trouble{};           // why it is not up; empty while it is
+  bool is_told_up = false;         // what the log said last
   bool is_told_down = false;
 
   bool has_lane_up() const {

@@ -16,6 +16,8 @@ constexpr Error kOtherNode{ErrorCode::kStale, 0,
 constexpr Error kDialTimeout{ErrorCode::kTimeout, 0, "verbs: the node does not answer the dial"};
 constexpr Error kLaneTimeout{ErrorCode::kTimeout, 0, "verbs: the probe read brought nothing"};
 constexpr Error kLateAnswer{ErrorCode::kTimeout, 0, "verbs: no answer to the offer yet"};
+constexpr Error kNoPath{ErrorCode::kDisconnected, 0,
+                        "verbs: no path to the node; see its transport"};
 constexpr Error kLateLanes{ErrorCode::kDisconnected, 0, "verbs: no lane has come up in time"};
 constexpr Error kOwnerPortLost{ErrorCode::kDisconnected, 0, "verbs: the owner's port went down"};
 constexpr Error kRecalled{ErrorCode::kCancelled, 0, "verbs: the owner has a better port"};
@@ -240,6 +242,8 @@ void Links::go_down(Link& link, const Error& why) { go_down(link, why, text_of(w
 // A peer that is dead or frozen is noticed here, by the heartbeats of its messages: a queue pair
 // notices nothing while nothing is posted.
 void Links::go_down(Link& link, const Error& why, const std::string& detail) {
+  const bool lacks_room = why.code == ErrorCode::kLimit && link.state != Link::State::kUp;
+  link.no_room = lacks_room ? std::optional(why) : std::nullopt;
   link.state = Link::State::kDown;
   link.deadline_ns = now_ns_ + link.backoff.next(jitter_);
   link.trouble = detail;
@@ -526,8 +530,8 @@ void Links::tell_failed(Link& link) {
     link.is_told_up = false;
     log::warn("verbs_path_down", {{"node", link.node.node}, {"why", link.trouble}});
   }
-  reader_.on_link_failed(
-      link, {ErrorCode::kDisconnected, 0, "verbs: no path to the node; see its transport"});
+  const bool is_down = link.state == Link::State::kDown;
+  reader_.on_link_failed(link, is_down ? link.no_room.value_or(kNoPath) : kNoPath);
 }
 
 void Links::hasten(Link& link) {

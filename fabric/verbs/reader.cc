@@ -508,8 +508,8 @@ void Reader::on_failed(OperationIndex index, const Error& why) {
   if (operation.kind == Kind::kTest) tests_.extract(index).mapped()(std::unexpected(why));
   if (!operation.has_poster()) return;
   const ReadOrder& order = operation.order;
-  const bool may_fail_over =
-      failover_ != nullptr && why.code == ErrorCode::kDisconnected && operation.hurry_ns == 0;
+  const bool lacks_path = why.code == ErrorCode::kDisconnected || why.code == ErrorCode::kLimit;
+  const bool may_fail_over = failover_ != nullptr && lacks_path && operation.hurry_ns == 0;
   if (operation.kind == Kind::kCheck) {
     if (may_fail_over && failover_->take_over(CheckOrder{order.cookie, order.copy}, why)) return;
     return parts_.completions.on_check_done(order.cookie, std::unexpected(why));
