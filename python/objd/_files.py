@@ -11,6 +11,7 @@ import contextlib
 import dataclasses
 import enum
 import errno
+import functools
 import mmap
 import operator
 import os
@@ -18,7 +19,7 @@ import re
 import struct
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from objd._calls._batches import Deadline
@@ -28,6 +29,7 @@ from objd._errors import (
 from objd._folders import Folders, is_gone, is_mark
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
 from objd._reads._listing import Entry, Gap
+from objd._replicas import Replicas
 from objd._scope import Scope
 from objd._store import Store
 from objd._values._encoding import FILE_MAGIC
@@ -36,6 +38,8 @@ PART_BYTES = 8 << 20
 MAGIC = FILE_MAGIC
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
+# The checkpoints of Lightning, and the files of torch.distributed.checkpoint.
+_CHECKPOINT_ENDINGS = ".ckpt", ".distcp", ".metadata"
 _RETRY_SECONDS = 0.001
 _PROBE_SECONDS = 0.05  # a read waits for an unsealed object, which is no file yet
 
@@ -106,7 +110,7 @@ class Files:
     """The files of a cluster, and the options with which they are written."""
 
     store: Store
-    replicas: int = 1
+    replicas: int | Replicas | None = None  # None is one, but for_checkpoint() replaces it
     durable: bool = False
     timeout: float | None = 60.0
     part_size: int = PART_BYTES
@@ -118,8 +122,29 @@ class Files:
             raise ValueError(f"part_size is {self.part_size}: pass a positive number of bytes")
 
     def put_options(self, scope: str = "") -> dict[str, Any]:
-        return {"scope": scope, "replicas": self.replicas, "durable": self.durable,
+        count = self.replicas.count if isinstance(self.replicas, Replicas) else self.replicas
+        return {"scope": scope, "replicas": 1 if count is None else count, "durable": self.durable,
                 "timeout": self.timeout}
+
+    def run_put(self, put: Callable[..., object], scope: str) -> None:
+        """Calls `put` with the options, and again if a checkpoint has lost its second node."""
+        def attempt(count: int, seconds: float) -> None:
+            put(**self.put_options(scope) | {"replicas": count, "timeout": seconds})
+
+        if isinstance(self.replicas, Replicas):
+            self.replicas.put(self.store, attempt, self.timeout)
+        else:
+            put(**self.put_options(scope))
+
+    def for_checkpoint(self) -> "Files":
+        if self.replicas is not None:
+            return self
+        return dataclasses.replace(self, replicas=Replicas(self.store, None))
+
+    def for_file(self, name: str) -> "Files":
+        """Returns the options with which this file is written."""
+        is_checkpoint = name.removesuffix(".tmp").endswith(_CHECKPOINT_ENDINGS)
+        return self.for_checkpoint() if is_checkpoint else self
 
     @property
     def orphans(self) -> Orphans:
@@ -247,7 +272,8 @@ class Files:
                 raise os_error(errno.EEXIST, name) if if_version == 0 else stale(name)
             try:
                 with self._ending(old, scope):
-                    self.store.put(name, data, if_version=number, **self.put_options(scope))
+                    self.run_put(functools.partial(self.store.put, name, data, if_version=number),
+                                 scope)
                 return
             except ExistsError:
                 if deadline.left() == 0:
@@ -328,11 +354,11 @@ class Files:
             try:
                 if not self.orphans.leave_trail(intent):
                     return False
-                self.publish(target, file.manifest(), file.scope)
+                self.for_file(target).publish(target, file.manifest(), file.scope)
             except BaseException:
                 with contextlib.suppress(Error):
                     if self._owns(target, file.scope) is False and (left := self._left(file)):
-                        self._mark(left, State.WHOLE)
+                        self.for_file(left.name)._mark(left, State.WHOLE)
                 raise
         if left := self._left(file):
             self._unlink(left, with_parts=False)
@@ -387,7 +413,7 @@ class Upload:
     def __init__(self, files: Files, name: str, if_version: int | None = None) -> None:
         if not name:
             raise os_error(errno.EISDIR, "/")
-        self._files = files
+        self._files = files.for_file(name)
         self._name = name
         self._if_version = if_version
         self._scope: Scope | None = None
@@ -459,8 +485,9 @@ class Upload:
         if self._scope is None:
             files.orphans.sweep()
             self._scope = files.new_scope()
-        files.store.put_buffers({_part(self._scope.name, self._parts): [self._pending(), rest]},
-                                visible=True, **files.put_options(self._scope.name))
+        part = {_part(self._scope.name, self._parts): [self._pending(), rest]}
+        files.run_put(functools.partial(files.store.put_buffers, part, visible=True),
+                      self._scope.name)
         self._parts += 1
         if self._buffer is not None:
             self._buffer.seek(0)

@@ -81,6 +81,9 @@ class FileSystem(AbstractFileSystem):
     parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has
     the files that are there, and neither waits nor fails for others.
 
+    Without `replicas` a file has one, but a checkpoint has two in a cluster. That is a file whose
+    name ends in .ckpt, .distcp or .metadata.
+
     A single call takes these options too. Each may be text, as fsspec's configuration gives it.
     """
 
@@ -89,7 +92,7 @@ class FileSystem(AbstractFileSystem):
     blocksize = PART_BYTES
 
     def __init__(self, store: _naming.StoreLike = None, *, socket: _naming.StoreLike = None,
-                 replicas: int = 1, durable: bool = False, timeout: float | None = 60.0,
+                 replicas: int | None = None, durable: bool = False, timeout: float | None = 60.0,
                  part_size: int = PART_BYTES, grace: float = 30.0, partial: bool = False,
                  **options: Any) -> None:
         if unknown := sorted(options.keys() - _OPTIONS_OF_FSSPEC):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where an export goes: a local path or a URL of fsspec. A file appears there when it is whole."""
 import contextlib
+import copy
 import errno
 import os
 import posixpath
@@ -68,6 +69,9 @@ class Destination:
         while isinstance(self._system, CachingFileSystem):
             self._caches.append(self._system)
             self._system = self._system.fs
+        if isinstance(self._system, FileSystem):  # an export is a checkpoint under any name
+            self._system = copy.copy(self._system)  # a cache shares its own
+            self._system._files = self._system._files.for_checkpoint()
         names = self._system.protocol
         self._protocol = names if isinstance(names, str) else names[0]
 

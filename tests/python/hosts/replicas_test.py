@@ -113,3 +113,20 @@ def test_a_save_whose_second_copy_has_no_room_names_the_remedy():
         assert failure.result().match("replicas=1")
         save(trainer, 2, more=large, replicas=1)
         assert (loaded(trainer), copies(trainer)) == (2, [1])
+
+
+def test_checkpoints_in_files_outlive_their_node(monkeypatch):
+    with private_nodes({}, {}) as (survivor, victim):
+        monkeypatch.setenv("OBJD_SOCKET", victim.socket)
+        dcp.save(state_of(1, large=torch.ones(3 * MIB)), checkpoint_id="objd://plain")
+        save(victim, 2)
+        CheckpointReader(victim, "run").export("objd://export")
+        CheckpointReader(victim, "run").export_safetensors("objd://weights/file")
+        objd.fsspec.FileSystem().pipe_file("other/file", b"")
+        assert replicas(victim, "weights/") == {2} and max(replicas(victim, "other/")) <= 1
+        kill(victim)
+        monkeypatch.setenv("OBJD_SOCKET", survivor.socket)
+        dcp.load(state := state_of(0, large=torch.zeros(3 * MIB)), checkpoint_id="objd://plain")
+        assert state["step"] == 1 and state["large"].all()
+        dcp.load(state := state_of(0), checkpoint_id="objd://export")
+        assert state["step"] == 2

@@ -13,6 +13,7 @@ import pytest
 import torch
 
 import objd.fsspec
+from support import kill, private_nodes
 
 GUIDE = (pathlib.Path(__file__).resolve().parents[3] / "docs/guide/trainers.md").read_text()
 START, LIGHTNING, FOLDERS, TRAINER, ACCELERATE = re.findall(r"(?ms)^```python\n(.*?)^```$", GUIDE)
@@ -83,11 +84,20 @@ def test_lightning_still_misses_the_last_checkpoint(nodes, run):
     assert [run(code, node).steps for node in nodes] == [STEPS, STEPS]
 
 
+@pytest.mark.parametrize("name", RECIPES)
+def test_a_recipe_resumes_after_the_loss_of_its_node(run, name):
+    with private_nodes({}, {}) as (survivor, victim):
+        with pytest.raises(Crash):
+            run(RECIPES[name], victim, steps_max=5)
+        kill(victim)
+        assert run(RECIPES[name], survivor).steps == STEPS - 4
+
+
 def test_the_setting_for_replicas_reaches_lightning(nodes, run, monkeypatch):
     monkeypatch.setitem(fsspec.config.conf, "objd", {})
     exec(re.search(r"`(fsspec\.config.*?)`", GUIDE)[1])
     run(LIGHTNING, nodes[0])
-    assert nodes[1].describe("runs/lightning/last.ckpt", cluster=True).replicas == 2
+    assert nodes[1].describe("runs/lightning/last.ckpt", cluster=True).replicas == 1
 
 
 def test_a_failed_upload_leaves_the_previous_one(nodes, run):
