@@ -103,6 +103,10 @@ class PrivateDaemon:
                     reason = "\n".join(lines[-5:]) or "it gave no reason; is memory short?"
                     raise StartError(f"{program} did not start: {reason}")
 
+    def is_own(self) -> bool:
+        """Returns False after stop(), and in a forked child."""
+        return self._lifeline.fileno() >= 0
+
     def stop(self) -> None:
         """Returns when the daemon has ended. Does nothing in a forked child."""
         with contextlib.suppress(OSError):  # closed already

@@ -107,7 +107,3 @@ def put_ref(store: BaseStore, scope: str | None, put: Callable[[Id, str | None],
         _scopes.open_scope(store, scope)
         put(reference.id, scope)
     return reference
-
-
-def default_scope() -> None:
-    """Returns None, which leaves the scope to $OBJD_SCOPE."""

@@ -18,7 +18,7 @@ from objd._reads import _listing, _lookup, _ranges, _registered
 from objd._reads._listing import Entry
 from objd._reads._lookup import Presence
 from objd._reads._value_reads import ValueRead
-from objd._ref import Ref, default_scope, new_ref
+from objd._ref import Ref, put_ref
 from objd._scope import Scope
 from objd._streams import StreamReader, StreamWriter
 from objd._values import _encoding, _filling
@@ -45,14 +45,12 @@ class Store(BaseStore):
                 visible: bool = False, rebuild: Callable[[], object] | None = None) -> Ref:
         """Like put() under a random id. The object is freed when this process drops the result.
 
-        In a job that objrun may restart, the default `scope` ends 5 s after the attempt.
+        Without a `scope` of yours it is also freed after the process is killed; see Ref.
         """
-        reference = new_ref(self)
-        scope = default_scope() if scope is None else scope
-        self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, scope=scope, ttl=ttl,
-                 exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
-                 rebuild=rebuild)
-        return reference
+        return put_ref(self, scope, lambda key, chosen: self.put(
+            key, value, timeout=timeout, keep=keep, cache=cache, scope=chosen, ttl=ttl,
+            exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
+            rebuild=rebuild))
 
     def scope(self, name: str, *, grace: float | None = None, lasting: bool | None = None,
               quota: int | None = None) -> Scope:

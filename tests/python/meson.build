@@ -25,7 +25,7 @@ foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'lis
                 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv',
                 'kv_engines', 'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable',
                 'habits', 'sharing', 'filling', 'registered', 'restart', 'pointers', 'round_trips',
-                'kv_dtypes', 'kv_model_files', 'parts']
+                'kv_dtypes', 'kv_model_files', 'parts', 'refs']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
