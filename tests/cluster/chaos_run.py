@@ -17,6 +17,7 @@ import time
 import chaos_promises
 import chaos_reads
 import objd
+from objd._store import connect_alone
 from chaos_promises import Call, History, Job, Promises, Violation
 from chaos_reads import WAYS
 from chaos_site import GRACE_S, LOSS_S
@@ -60,7 +61,7 @@ class Client:
 
     def connected(self):
         if self.store is None:
-            self.store = objd.connect(self.site.socket(self.node))
+            self.store = connect_alone(self.site.socket(self.node))
         return self.store
 
     def call(self, call, action):

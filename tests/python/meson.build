@@ -76,6 +76,10 @@ test('cards/eight_cards', on_cards,
   args: ['--cards', '400,400,400,400,400,400,400,400,25', package_python.full_path(),
          '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('eight_cards_test.py')],
   suite: 'python', kwargs: over_rdma)
+test('cards/sites', on_cards,
+  args: ['--cards', '400,400', package_python.full_path(),
+         '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('../cards/sites_test.py')],
+  suite: 'python', kwargs: over_rdma)
 test('cards/tcp_warning', on_cards,
   args: [package_python.full_path(), '-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('tcp_warning_test.py')],
   env: python_test_env, depends: [python_package, objd, objctl, objrun, mock_cards], suite: 'python', timeout: 400)
