@@ -13,6 +13,7 @@ endif
 spill_lib = static_library('spill',
   'checksum.cc',
   'compression.cc',
+  'disk/ballast.cc',
   'disk/cleaner.cc',
   'disk/committer.cc',
   'disk/directory_recovery.cc',

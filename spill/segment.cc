@@ -50,6 +50,7 @@ Segment::Segment(uint64_t number, const SegmentShape& shape)
       room_(shape.records_begin(), shape.segment_bytes),
       pages_(shape.page_count()),
       first_in_block_((shape.segment_bytes - shape.records_begin()) / kSpillBlock, kNone),
+      is_written_(first_in_block_.size()),
       free_slots_(shape.slot_count()),
       is_page_left_(shape.page_count()),
       is_page_dirty_(shape.page_count()) {
@@ -70,7 +71,17 @@ SegmentHeader Segment::header() const {
 std::optional<SegmentRoom::Run> Segment::reserve(uint64_t least_bytes, uint64_t most_bytes,
                                                  uint32_t slots) {
   if (free_slots_ < slots) return std::nullopt;
-  const auto run = room_.take(least_bytes, most_bytes);
+  return count_reserved(room_.take(least_bytes, most_bytes), slots);
+}
+
+std::optional<SegmentRoom::Run> Segment::reserve_allocated(uint64_t least_bytes,
+                                                           uint64_t most_bytes, uint32_t slots) {
+  if (free_slots_ < slots) return std::nullopt;
+  return count_reserved(room_.take_allocated(least_bytes, most_bytes), slots);
+}
+
+std::optional<SegmentRoom::Run> Segment::count_reserved(std::optional<SegmentRoom::Run> run,
+                                                        uint32_t slots) {
   if (!run) return std::nullopt;
   free_slots_ -= slots;
   writing_bytes_ += run->size_bytes;
@@ -92,7 +103,41 @@ void Segment::begin_change(const SegmentRoom::Run& run, bool is_hole) {
 
 void Segment::end_change(const SegmentRoom::Run& run, bool is_hole) {
   finish(run, 0);
-  if (is_hole) room_.add_hole(run);
+  if (!is_hole) return;
+  room_.add_hole(run);
+  set_written(run.offset, run.size_bytes, false);
+}
+
+void Segment::set_written(uint64_t offset, uint64_t size_bytes, bool is_written) {
+  const auto first = static_cast<ptrdiff_t>(block_of(offset));
+  const auto end = static_cast<ptrdiff_t>(block_of(round_up(offset + size_bytes, kSpillBlock)));
+  std::fill(is_written_.begin() + first, is_written_.begin() + end, is_written);
+}
+
+void Segment::assume_written() {
+  uint64_t end = shape_.records_begin();
+  for_each(
+      [&](const IndexEntry& entry) { end = std::max(end, entry.offset() + entry.size_bytes()); });
+  note_written(shape_.records_begin(), end - shape_.records_begin());
+}
+
+void Segment::note_refused(const SegmentRoom::Run& run) {
+  for (uint64_t at = run.offset; at < run.offset + run.size_bytes; at += kSpillBlock) {
+    if (!is_written_[block_of(at)]) return;
+  }
+  set_written(run.offset, run.size_bytes, false);
+}
+
+void Segment::make_unwritten_holes() {
+  if (free_bytes() == 0) return;
+  for (const SegmentRoom::Run& part : room_.parts(false, kSpillBlock)) {
+    const uint64_t end = part.offset + part.size_bytes;
+    for (uint64_t at = part.offset; at < end; at += kSpillBlock) {
+      const uint64_t first = at;
+      while (at < end && !is_written_[block_of(at)]) at += kSpillBlock;
+      if (at > first) room_.add_hole({first, at - first});
+    }
+  }
 }
 
 void Segment::publish(const IndexEntry& entry, const AttributesRef& attributes) {
@@ -214,6 +259,14 @@ bool Segment::leave_page(uint32_t page) {
   return true;
 }
 
+void Segment::leave_blank_page(uint32_t page) {
+  if (is_page_left_[page]) return;
+  free_slots_ -= IndexPage::kEntries;
+  is_page_left_[page] = true;
+  if (page * IndexPage::kEntries >= next_slot_) return;
+  std::erase_if(returned_slots_, [this](uint32_t slot) { return is_left(slot); });
+}
+
 // `link` names a slot, and afterwards the slot to which its entry went.
 void Segment::move_if_left(uint32_t& link) {
   if (!is_left(link) || free_slots_ == 0) return;
@@ -232,6 +285,12 @@ std::vector<uint32_t> Segment::take_dirty_pages() {
     if (held != nullptr && std::ranges::all_of(held->index.entries, is_empty_slot)) held.reset();
   }
   return pages;
+}
+
+void Segment::fill_pages(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const {
+  for (uint64_t at = 0; at < out.size(); at += kSpillBlock) {
+    fill_page(page++, durable_sequence, out.subspan(at, kSpillBlock));
+  }
 }
 
 void Segment::fill_page(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const {

@@ -79,6 +79,9 @@ class Segment {
   // Room of `least_bytes` to `most_bytes` and index slots (see slots_for()), or nothing.
   std::optional<SegmentRoom::Run> reserve(uint64_t least_bytes, uint64_t most_bytes,
                                           uint32_t slots);
+  // The same, of room that is no hole.
+  std::optional<SegmentRoom::Run> reserve_allocated(uint64_t least_bytes, uint64_t most_bytes,
+                                                    uint32_t slots);
   // Of a reservation: so many slots are not used.
   void return_slots(uint32_t slots) { free_slots_ += slots; }
   // The reservation ends: its records were published and are durable, or nothing of it was.
@@ -89,6 +92,15 @@ class Segment {
   // end_change().
   void begin_change(const SegmentRoom::Run& run, bool is_hole);
   void end_change(const SegmentRoom::Run& run, bool is_hole);
+
+  // For file systems without preallocation, where a block has space only after a write to it.
+  void note_written(uint64_t offset, uint64_t size_bytes) { set_written(offset, size_bytes, true); }
+  // What a start supposes, since writes take the first run that fits: all up to the last record.
+  void assume_written();
+  // A write found no space. If all its blocks counted as written, none does from now on.
+  void note_refused(const SegmentRoom::Run& run);
+  // The free blocks that were not written become holes.
+  void make_unwritten_holes();
 
   // The record's entry is in the index from the next write of its page on. The checksum is set
   // here. REQUIRES: within a reservation, which has the slots left for it.
@@ -116,7 +128,10 @@ class Segment {
   // The page stays on disk as it is from now on. Its entries go to others as far as those have
   // room. False: it stays in use, for reservations may need its slots.
   bool leave_page(uint32_t page);
-  // Such a page may name records that were removed, and a later start would find them.
+  // The same for a page that was never written. REQUIRES: no reservation, and no entry in it.
+  void leave_blank_page(uint32_t page);
+  // A page that leave_page() has left may name records that were removed, which a later start
+  // finds.
   bool has_left_page() const { return has_left_page_; }
   // No room is given out until it is opened as often as it was closed.
   void close_room() { room_.hold(shape_.records_begin(), record_bytes()); }
@@ -129,8 +144,8 @@ class Segment {
   // Pages to be written, ascending; from now on they count as written.
   std::vector<uint32_t> take_dirty_pages();
   bool is_dirty() const { return !dirty_pages_.empty(); }
-  // The bytes of a page. REQUIRES: out.size() == kSpillBlock.
-  void fill_page(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const;
+  // The bytes of the pages from `page` on. REQUIRES: `out` has whole blocks.
+  void fill_pages(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const;
 
   uint32_t free_slots() const { return free_slots_; }
   uint64_t largest_free_bytes_max() const { return room_.largest_free_bytes_max(); }
@@ -158,6 +173,10 @@ class Segment {
     std::array<Links, IndexPage::kEntries> links{};
   };
 
+  std::optional<SegmentRoom::Run> count_reserved(std::optional<SegmentRoom::Run> run,
+                                                 uint32_t slots);
+  void set_written(uint64_t offset, uint64_t size_bytes, bool is_written);
+  void fill_page(uint32_t page, uint64_t durable_sequence, std::span<std::byte> out) const;
   IndexEntry& entry_at(uint32_t slot);
   const IndexEntry& entry_at(uint32_t slot) const;
   uint32_t slot_of(uint64_t offset) const;
@@ -181,6 +200,7 @@ class Segment {
   // Null: all zero. So the index takes memory for its entries, and not for its size.
   std::vector<std::unique_ptr<Page>> pages_;
   std::vector<uint32_t> first_in_block_;  // of each block: a slot whose record begins there
+  std::vector<bool> is_written_;          // of each block; see note_written()
   std::vector<uint32_t> returned_slots_;  // free ones below next_slot_
   uint32_t next_slot_ = 0;
   uint32_t free_slots_ = 0;         // not reserved either

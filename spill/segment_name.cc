@@ -83,6 +83,12 @@ std::optional<SegmentNumber> segment_number(std::string_view name) {
   return segment_name(segment) == name ? std::optional(segment) : std::nullopt;
 }
 
+std::string ballast_name(uint32_t owner) {
+  std::array<char, 32> name;
+  std::snprintf(name.data(), name.size(), "%08x.ballast", owner);
+  return name.data();
+}
+
 std::string lock_name(uint32_t owner) {
   std::array<char, 32> name;
   std::snprintf(name.data(), name.size(), "%08x.lock", owner);

@@ -20,6 +20,8 @@ std::optional<SegmentNumber> segment_number(std::string_view name);
 // "0000002a.lock".
 std::string lock_name(uint32_t owner);
 std::optional<uint32_t> lock_owner(std::string_view name);
+// "0000002a.ballast".
+std::string ballast_name(uint32_t owner);
 
 // The parts of file:///DIR/SEGMENT?offset=N&size=M.
 struct FileUrl {

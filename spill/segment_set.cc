@@ -85,6 +85,15 @@ std::optional<SpillExtent> SegmentSet::reserve_from(Place& place, RecordLayout l
   }
 }
 
+std::optional<SpillExtent> SegmentSet::reserve_allocated(uint64_t least_bytes, uint64_t most_bytes,
+                                                         uint32_t slots) {
+  for (auto& [number, segment] : segments_) {
+    const auto run = segment.reserve_allocated(least_bytes, most_bytes, slots);
+    if (run) return SpillExtent{number, *run};
+  }
+  return std::nullopt;
+}
+
 SpillLedger SegmentSet::ledger() const {
   SpillLedger sum;
   for (const auto& [number, segment] : segments_) sum += segment.ledger();

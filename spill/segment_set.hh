@@ -43,6 +43,10 @@ class SegmentSet {
   std::optional<SpillExtent> reserve(RecordLayout layout, uint64_t least_bytes, uint64_t most_bytes,
                                      uint32_t slots);
 
+  // In the first segment that has such room outside its holes. It searches all of them each time.
+  std::optional<SpillExtent> reserve_allocated(uint64_t least_bytes, uint64_t most_bytes,
+                                               uint32_t slots);
+
   SpillLedger ledger() const;
   // Of the free bytes, those for which the indexes have entries.
   uint64_t usable_bytes() const;

@@ -216,11 +216,7 @@ bool Committer::post_pages() {
   }
   const auto memory = staging_.take(count * kSpillBlock);
   if (memory.empty()) return false;
-  const Segment* const segment = files_.segments.find(first.segment);
-  for (size_t i = 0; i < count; i++) {
-    segment->fill_page(first.page + static_cast<uint32_t>(i), commit_.durable_sequence,
-                       memory.subspan(i * kSpillBlock, kSpillBlock));
-  }
+  files_.segments.find(first.segment)->fill_pages(first.page, commit_.durable_sequence, memory);
   post_write(first.segment, kSpillBlock + first.page * kSpillBlock, memory);
   commit_.next_page += count;
   return true;
@@ -301,13 +297,21 @@ void Committer::succeed(const Commit& commit) {
   sequence_on_disk_ = commit.durable_sequence;
   durable_removal_ = commit.last_removal;
   committed_ns_ = now_ns_;
+  std::set<SegmentNumber> rolled_back;
   for (const PendingRemoval& each : commit.removals) {
     files_.segments.find(each.segment)->settle(each.offset, each.size_bytes);
-    if (each.sequence_to_close > 0) sequences_.close(each.sequence_to_close);
+    if (each.sequence_to_close == 0) continue;
+    sequences_.close(each.sequence_to_close);
+    if (!files_.can_preallocate) rolled_back.insert(each.segment);
   }
+  // Through the page cache, only the sync has told that their blocks found no space.
+  for (const SegmentNumber each : rolled_back) files_.segments.find(each)->make_unwritten_holes();
   for (const CommitGroup& group : commit.groups) {
     bytes_in_flight_ -= group.extent.run.size_bytes;
+    Segment& segment = *files_.segments.find(group.extent.segment);
     for (const CommitRecord& each : group.records) {
+      if (!files_.can_preallocate)
+        segment.note_written(each.entry.offset(), each.entry.size_bytes());
       sequences_.close(each.entry.sequence);
       counts_.records_written++;
       counts_.bytes_written += each.entry.size_bytes();
@@ -325,11 +329,16 @@ void Committer::roll_back(const Commit& commit) {
   if (removals_.empty()) removals_since_ns_ = now_ns_;
   removals_.insert(removals_.end(), commit.removals.begin(), commit.removals.end());
   headers_.insert(headers_.end(), commit.headers.begin(), commit.headers.end());
+  // A start may have found a header as a hole, and removals must not wait for its space.
+  if (files_.has_overrun(*commit.error)) bad_headers_.insert(headers_.begin(), headers_.end());
   for (const DirtyPage& page : commit.pages) {
     files_.segments.find(page.segment)->touch_page(page.page);
   }
   for (const CommitGroup& group : commit.groups) {
     bytes_in_flight_ -= group.extent.run.size_bytes;
+    if (files_.has_overrun(*commit.error)) {
+      files_.segments.find(group.extent.segment)->note_refused(group.extent.run);
+    }
     for (const CommitRecord& each : group.records) {
       const IndexEntry& entry = each.entry;
       files_.segments.find(group.extent.segment)->retract(entry.offset());

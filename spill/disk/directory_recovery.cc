@@ -22,6 +22,7 @@ namespace {
 
 // The writes of a daemon that was killed take less.
 constexpr uint64_t kLockQuietNs = 1'000'000'000;
+constexpr uint32_t kPagesAtOnce = 256;
 
 class DirectoryRecovery {
  public:
@@ -52,6 +53,9 @@ class DirectoryRecovery {
       }
     }
     settle();
+    if (!files_.can_preallocate) {
+      for (auto& [number, segment] : files_.segments) segment.assume_written();
+    }
     report();
     return {};
   }
@@ -157,9 +161,10 @@ class DirectoryRecovery {
     // A later start may read it, and a longer index than the rebuilt one.
     if (!header) found.segment.close_room();
     if (file_bytes < shape.segment_bytes) {
-      DiskOrder order{.kind = DiskOrder::Kind::kAllocate, .file = file};
-      order.size_bytes = shape.segment_bytes;
-      (void)io_.run_now(order);  // else the writes will say so
+      (void)allocate(file, shape.segment_bytes);  // else the writes will say so
+    }
+    if (!allocate(file, shape.records_begin()) && header && unread.empty()) {
+      write_blank_pages(found.segment, file, found.is_page_blank);
     }
     const bool is_outdated = !told || told->format != found.segment.shape().format;
     take(name, std::move(found));
@@ -169,13 +174,39 @@ class DirectoryRecovery {
     return {};
   }
 
+  bool allocate(DiskFile file, uint64_t size_bytes) {
+    if (!files_.can_preallocate) return false;
+    const auto done =
+        io_.run_now({.kind = DiskOrder::Kind::kAllocate, .file = file, .size_bytes = size_bytes});
+    files_.can_preallocate = done || !is_unsupported(done.error());
+    return done.has_value();
+  }
+
+  // They may be holes. A commit that a full disk refuses one of them would keep all removals from
+  // becoming durable, so they stay unused unless they get their space now.
+  void write_blank_pages(Segment& segment, DiskFile file, const std::vector<bool>& is_blank) {
+    if (std::ranges::find(is_blank, true) == is_blank.end()) return;
+    bool is_written = true;
+    for (uint32_t page = 0; page < is_blank.size() && is_written;) {
+      uint32_t count = 0;
+      while (count < kPagesAtOnce && page + count < is_blank.size() && is_blank[page + count]) {
+        count++;
+      }
+      is_written = count == 0 || write_pages(segment, file, page, count);
+      page += std::max(count, 1U);
+    }
+    if (is_written && io_.run_now({.kind = DiskOrder::Kind::kSync, .file = file})) return;
+    for (uint32_t page = 0; page < is_blank.size(); page++) {
+      if (is_blank[page]) segment.leave_blank_page(page);
+    }
+  }
+
   // Gives `take` the pages and the number of the first, some at a time: the index of small objects
   // is half of a segment. Returns those that the disk cannot read; an error: it can read none, or
   // so few that trying each, which may take a disk seconds, would take too long.
   using TakePages = std::function<void(uint32_t first, std::span<const std::byte> pages)>;
   Result<std::vector<uint32_t>> read_index(DiskFile file, uint32_t page_count,
                                            const TakePages& take) {
-    constexpr uint32_t kPagesAtOnce = 256;
     constexpr size_t kUnreadMax = 16;
     AlignedBuffer buffer(std::min(page_count, kPagesAtOnce) * kSpillBlock);
     std::vector<uint32_t> unread;
@@ -295,7 +326,7 @@ class DirectoryRecovery {
     const std::vector<uint32_t> pages = segment.take_dirty_pages();
     const bool is_done =
         std::ranges::all_of(pages,
-                            [&](uint32_t page) { return write_page(segment, file, page); }) &&
+                            [&](uint32_t page) { return write_pages(segment, file, page, 1); }) &&
         io_.run_now({.kind = DiskOrder::Kind::kSync, .file = file});
     if (is_done) return true;
     for (const uint32_t page : pages) segment.touch_page(page);
@@ -304,15 +335,15 @@ class DirectoryRecovery {
     return false;
   }
 
-  bool write_page(const Segment& segment, DiskFile file, uint32_t page) {
-    AlignedBuffer bytes(kSpillBlock);
-    segment.fill_page(page, durable_, bytes.bytes());
+  bool write_pages(const Segment& segment, DiskFile file, uint32_t page, uint32_t count) {
+    AlignedBuffer bytes(count * kSpillBlock);
+    segment.fill_pages(page, durable_, bytes.bytes());
     DiskOrder order{.kind = DiskOrder::Kind::kWrite, .file = file};
     order.offset = kSpillBlock + page * kSpillBlock;
-    order.size_bytes = kSpillBlock;
+    order.size_bytes = count * kSpillBlock;
     order.memory = bytes.bytes().data();
     const auto written = io_.run_now(order);
-    return written && *written == kSpillBlock;
+    return written && *written == order.size_bytes;
   }
 
   // An error: it could not be read.

@@ -25,7 +25,7 @@ bool RoomForecast::add(size_t position, const SpillPlace& place) {
   if (adds_up_) return gain_bytes_ >= shortfall_bytes_ || place.size >= record_bytes_;
   if (!touched.room) touched.room = segment->room();
   touched.room->drop(place.offset, place.size);
-  const auto run = touched.room->take(record_bytes_, record_bytes_);
+  const auto run = touched.room->take_allocated(record_bytes_, record_bytes_);
   if (run) run_ = SpillExtent{.segment = place.segment, .run = *run};
   return run || gain_bytes_ >= shortfall_bytes_;
 }

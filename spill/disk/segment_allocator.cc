@@ -2,7 +2,6 @@
 #include "spill/disk/segment_allocator.hh"
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "base/clock.hh"
@@ -14,6 +13,10 @@ namespace {
 // A nearly full file system is not split into smaller segments than this.
 constexpr uint64_t kSegmentBytesMin = uint64_t{16} << 20;
 constexpr uint64_t kFullPauseNs = 1'000'000'000;
+// Without preallocation, writes wait for a new segment's index. That of small records may be half
+// of the segment, so such segments are made smaller.
+constexpr uint64_t kWrittenIndexBytesMax = uint64_t{8} << 20;
+constexpr uint64_t kIndexPieceBytes = uint64_t{1} << 20;
 
 // A quarantine ends because the whole disk may only have been away for a while.
 constexpr uint64_t kQuarantineNs = 3600'000'000'000;
@@ -56,7 +59,10 @@ void SegmentAllocator::on_punch_failed(const Error& error) {
 SegmentAllocator::Plan SegmentAllocator::plan(RecordLayout layout, uint64_t bytes,
                                               uint64_t record_bytes) const {
   const uint64_t bytes_a_record = SegmentSet::bytes_a_record(layout, record_bytes);
-  const uint64_t segment_bytes = files_.options.segment_bytes;
+  const uint64_t most_bytes = files_.can_preallocate
+                                  ? UINT64_MAX
+                                  : kWrittenIndexBytesMax / sizeof(IndexEntry) * bytes_a_record;
+  const uint64_t segment_bytes = std::min(files_.options.segment_bytes, most_bytes);
   // The index also has entries for its own bytes; twice the records' entries covers them.
   const uint64_t needed = round_up(
       bytes + 4 * kSpillBlock + bytes / bytes_a_record * 2 * sizeof(IndexEntry), kSpillBlock);
@@ -79,12 +85,14 @@ void SegmentAllocator::report_full() {
 }
 
 void SegmentAllocator::on_error(const Error& error) {
-  if (error.code == ErrorCode::kLimit) {
-    paused_until_ns_ = now_ns_ + kFullPauseNs;
-    credit_bytes_ = 0;
-  } else {
-    health_.on_failure(error);
-  }
+  if (error.code != ErrorCode::kLimit) return health_.on_failure(error);
+  pause();
+  ballast_.give_up();
+}
+
+void SegmentAllocator::pause() {
+  paused_until_ns_ = now_ns_ + kFullPauseNs;
+  credit_bytes_ = 0;
 }
 
 void SegmentAllocator::grow(const Plan& plan) {
@@ -99,27 +107,53 @@ void SegmentAllocator::grow(const Plan& plan) {
   files_.work.post(order, *this, kCreated);
 }
 
-// The last block of a segment with a hole is allocated and punched first. That gives the file its
-// size, and proves that the file system has holes.
+// A segment that is not allocated as a whole gets its size from its last block. If it is to begin
+// as a hole, that block is then punched, which proves that the file system has holes.
 void SegmentAllocator::on_work_done(uint64_t tag, const Result<void>& result) {
   // If the unlink failed, recovery finds the file without a header and removes it.
   if (tag == kUnlinked) return fail(*growth_->error);
-  if (!result && tag == kPunched) on_punch_failed(result.error());
-  if (!result) return tag == kCreated ? fail(result.error()) : unlink(result.error());
+  if (!result && tag == kCreated) return fail(result.error());
+  if (!result) {
+    if (tag == kPunched) {
+      on_punch_failed(result.error());
+    } else if (is_unsupported(result.error()) && !std::exchange(files_.can_preallocate, false)) {
+      health_.on_failure(result.error());  // of a write or a sync, so a new plan would not help
+    }
+    return unlink(result.error());
+  }
   if (tag == kAllocated) return on_allocated();
   const uint64_t size = growth_->segment.shape().segment_bytes;
   const SegmentRoom::Run last{size - kSpillBlock, kSpillBlock};
-  if (tag == kExtended) return post(DiskOrder::Kind::kPunch, last, kPunched);
-  if (tag == kCreated && growth_->allocated_bytes < size) {
-    return post(DiskOrder::Kind::kAllocate, last, kExtended);
+  const bool has_hole = growth_->allocated_bytes < size;
+  if (tag == kCreated && !files_.can_preallocate) {
+    std::ranges::fill(growth_->buffer.emplace(kIndexPieceBytes).bytes(), std::byte{});
+    return post(DiskOrder::Kind::kWrite, last, kExtended);
   }
+  if (tag == kCreated && has_hole) return post(DiskOrder::Kind::kAllocate, last, kExtended);
+  if (tag == kExtended && has_hole) return post(DiskOrder::Kind::kPunch, last, kPunched);
+  if (growth_->buffer) return write_front(growth_->buffer->bytes());
   post(DiskOrder::Kind::kAllocate, {0, growth_->allocated_bytes}, kAllocated);
 }
 
+// Writes the next piece, and in the end syncs, since a server may refuse the space only then. The
+// header stays zero until the first commit. The pages have heads, so a start sees that they have
+// space.
+void SegmentAllocator::write_front(std::span<std::byte> buffer) {
+  const uint64_t at = growth_->written_bytes;
+  const uint64_t bytes = std::min(buffer.size(), growth_->segment.shape().records_begin() - at);
+  if (bytes == 0) return post(DiskOrder::Kind::kSync, {}, kAllocated);
+  const uint64_t header_bytes = at == 0 ? kSpillBlock : 0;
+  const auto page = static_cast<uint32_t>((at + header_bytes) / kSpillBlock - 1);
+  growth_->segment.fill_pages(page, 0, buffer.first(bytes).subspan(header_bytes));
+  growth_->written_bytes += bytes;
+  post(DiskOrder::Kind::kWrite, {at, bytes}, kWritten);
+}
+
 void SegmentAllocator::post(DiskOrder::Kind kind, const SegmentRoom::Run& run, Tag tag) {
-  files_.work.post(
-      {.kind = kind, .file = growth_->file, .offset = run.offset, .size_bytes = run.size_bytes},
-      *this, tag);
+  DiskOrder order{
+      .kind = kind, .file = growth_->file, .offset = run.offset, .size_bytes = run.size_bytes};
+  if (kind == DiskOrder::Kind::kWrite) order.memory = growth_->buffer->bytes().data();
+  files_.work.post(order, *this, tag);
 }
 
 void SegmentAllocator::unlink(const Error& error) {
@@ -148,7 +182,7 @@ void SegmentAllocator::on_allocated() {
 
 void SegmentAllocator::fail(Error error) {
   growth_.reset();
-  if (error.system_errno != EOPNOTSUPP) on_error(error);
+  if (!is_unsupported(error)) on_error(error);  // otherwise the next plan does without that call
 }
 
 void SegmentQuarantine::on_write_failed(SegmentNumber segment) {

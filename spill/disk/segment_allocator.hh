@@ -6,26 +6,34 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 
+#include "spill/disk/ballast.hh"
 #include "spill/disk/committer.hh"
 #include "spill/disk/disk_health.hh"
 #include "spill/disk/segment_files.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "spill/segment_name.hh"
 #include "spill/segment_set.hh"
 
 namespace obj {
 
 // Creates and preallocates one segment at a time, within the directory's capacity and the file
-// system's guard.
+// system's guard. A segment exists only once its header and index have space, since a removal must
+// write them when the disk is full. Without preallocation, the empty index is written for that.
 //
 // Lifetime: every reference passed to the constructor must outlive it.
 class SegmentAllocator : public DiskTask {
  public:
   // `next_number`: greater than the low half of every segment number in the directory.
-  SegmentAllocator(SegmentFiles& files, DiskHealth& health, Committer& committer,
+  SegmentAllocator(SegmentFiles& files, DiskHealth& health, Committer& committer, Ballast& ballast,
                    uint32_t next_number)
-      : files_(files), health_(health), committer_(committer), next_number_(next_number) {}
+      : files_(files),
+        health_(health),
+        committer_(committer),
+        ballast_(ballast),
+        next_number_(next_number) {}
 
   struct Plan {
     SegmentShape shape;
@@ -53,6 +61,8 @@ class SegmentAllocator : public DiskTask {
   void report_full();
   // A write or an allocation failed. A full disk only pauses growth; DiskHealth gets other errors.
   void on_error(const Error& error);
+  // The directory allocates nothing for a second, except what it returns meanwhile.
+  void pause();
 
   void step(uint64_t now_ns) { now_ns_ = now_ns; }
   bool has_io_in_flight() const { return growth_.has_value(); }
@@ -60,16 +70,19 @@ class SegmentAllocator : public DiskTask {
   void on_work_done(uint64_t tag, const Result<void>& result) override;
 
  private:
-  enum Tag : uint64_t { kCreated, kExtended, kPunched, kAllocated, kUnlinked };
+  enum Tag : uint64_t { kCreated, kExtended, kPunched, kWritten, kAllocated, kUnlinked };
   struct Growth {
     Segment segment;
     std::string name;
     uint64_t allocated_bytes = 0;
     DiskFile file = 0;
-    std::optional<Error> error{};  // why the file is being unlinked
+    std::optional<AlignedBuffer> buffer{};  // without preallocation: what is being written
+    uint64_t written_bytes = 0;             // of the header and the index
+    std::optional<Error> error{};           // why the file is being unlinked
   };
 
   void post(DiskOrder::Kind kind, const SegmentRoom::Run& run, Tag tag);
+  void write_front(std::span<std::byte> buffer);
   void on_allocated();
   void unlink(const Error& error);
   void fail(Error error);
@@ -77,6 +90,7 @@ class SegmentAllocator : public DiskTask {
   SegmentFiles& files_;
   DiskHealth& health_;
   Committer& committer_;
+  Ballast& ballast_;
   uint32_t next_number_;
   std::optional<Growth> growth_;
   uint64_t paused_until_ns_ = 0;

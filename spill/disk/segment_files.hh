@@ -38,8 +38,14 @@ struct SegmentFiles {
   std::optional<DiskFile> lock{};
   SegmentSet segments{};                     // this owner's
   std::map<SegmentNumber, DiskFile> open{};  // of those segments
+  // False once the file system has refused it. A block then has space only after a write to it.
+  bool can_preallocate = true;
 
   bool is_own(SegmentNumber segment) const { return owner_of(segment) == options.owner; }
+  // Whether a write has failed because the file system had promised no space for it, and has none.
+  bool has_overrun(const Error& error) const {
+    return !can_preallocate && error.code == ErrorCode::kLimit;
+  }
   // The bytes of the file system that must stay free.
   uint64_t guard_bytes(const DiskRoom& room) const {
     return static_cast<uint64_t>((1.0 - options.capacity_threshold) *
@@ -56,7 +62,8 @@ struct SegmentFiles {
       if (lock) lock = to.adopt(io, *lock);
       for (auto& [number, file] : open) file = to.adopt(io, file);
     }
-    return {options, store, to, its_work, directory, lock, std::move(segments), std::move(open)};
+    return {options,         store,          to, its_work, directory, lock, std::move(segments),
+            std::move(open), can_preallocate};
   }
   // REQUIRES: no I/O is in flight.
   void close() {

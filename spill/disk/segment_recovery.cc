@@ -54,6 +54,7 @@ bool is_same(const IndexEntry& one, const IndexEntry& other) {
 IndexReading::IndexReading(uint64_t number, const SegmentShape& shape, uint64_t file_bytes)
     : found_{.segment = Segment(number, shape)}, shape_(shape), file_bytes_(file_bytes) {
   OBJ_CHECK(shape.is_sound());
+  found_.is_page_blank.assign(shape.page_count(), true);
 }
 
 void IndexReading::read(uint32_t first, std::span<const std::byte> pages) {
@@ -131,6 +132,7 @@ bool IndexReading::take_attributes(const IndexEntry& record) {
 }
 
 void IndexReading::read_page(uint32_t number, std::span<const std::byte> bytes) {
+  found_.is_page_blank[number] = false;
   IndexPage page;
   std::memcpy(&page, bytes.data(), sizeof page);
   if (is_sound(page.head, found_.segment.number(), number)) {

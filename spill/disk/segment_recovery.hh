@@ -13,12 +13,13 @@ namespace obj {
 
 struct RecoveredSegment {
   Segment segment;
-  uint64_t durable_sequence = 0;  // the greatest that a page of it tells
-  uint64_t last_sequence = 0;     // the greatest of its records
-  uint64_t damaged_entries = 0;   // not zero, and not sound: what they named is lost
-  uint64_t repaired_entries = 0;  // had one wrong byte
-  uint64_t damaged_pages = 0;     // whose head is not sound; their entries stand for themselves
-  uint64_t lost_records = 0;      // sound, but beyond the end of the file, or over another record
+  std::vector<bool> is_page_blank{};  // all zero, or not read
+  uint64_t durable_sequence = 0;      // the greatest that a page of it tells
+  uint64_t last_sequence = 0;         // the greatest of its records
+  uint64_t damaged_entries = 0;       // not zero, and not sound: what they named is lost
+  uint64_t repaired_entries = 0;      // had one wrong byte
+  uint64_t damaged_pages = 0;         // whose head is not sound; their entries stand for themselves
+  uint64_t lost_records = 0;  // sound, but beyond the end of the file, or over another record
 };
 
 // The shape that the header tells. kInvalid: no header of a segment of this number and version.

@@ -34,6 +34,19 @@ std::optional<SegmentRoom::Run> SegmentRoom::take(uint64_t least_bytes, uint64_t
   return Run{begin_ + first * kSpillBlock, taken * kSpillBlock};
 }
 
+std::optional<SegmentRoom::Run> SegmentRoom::take_allocated(uint64_t least_bytes,
+                                                            uint64_t most_bytes) {
+  if (hole_bytes_ == 0) return take(least_bytes, most_bytes);
+  if (free_bytes() < hole_bytes_ + least_bytes) return std::nullopt;
+  for (const Run& part : parts(false, least_bytes)) {
+    if (part.size_bytes < least_bytes) continue;
+    const Run run{part.offset, std::min(part.size_bytes, most_bytes)};
+    hold(run.offset, run.size_bytes);
+    return run;
+  }
+  return std::nullopt;
+}
+
 void SegmentRoom::hold(uint64_t offset, uint64_t size_bytes) {
   OBJ_CHECK(offset >= begin_ && size_bytes > 0);
   const uint64_t last = block_of(offset + size_bytes - 1);

@@ -27,6 +27,8 @@ class SegmentRoom {
   // The first free run of `least_bytes`, of which at most `most_bytes` are taken, for one user.
   // REQUIRES: 0 < least_bytes <= most_bytes, multiples of kSpillBlock.
   std::optional<Run> take(uint64_t least_bytes, uint64_t most_bytes);
+  // The same among the parts of free runs that are no holes.
+  std::optional<Run> take_allocated(uint64_t least_bytes, uint64_t most_bytes);
 
   // One more, or one less, user of each block that [offset, offset + size_bytes) touches.
   // REQUIRES: within the room, size_bytes > 0; drop: there was that user.

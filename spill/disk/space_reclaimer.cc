@@ -197,7 +197,9 @@ void SpaceReclaimer::on_work_done(uint64_t tag, const Result<void>& result) {
   const bool is_refill = call.kind == DiskOrder::Kind::kAllocate;
   const bool is_punch = call.kind == DiskOrder::Kind::kPunch;
   if (result && is_credited_ && !is_refill) allocator_.on_returned(call.bytes);
-  if (!result && is_refill) allocator_.on_error(result.error());
+  // Without preallocation, the write finds out whether there is space.
+  const bool is_done = result || (is_refill && is_unsupported(result.error()));
+  if (!is_done && is_refill) allocator_.on_error(result.error());
   if (!result && is_punch) allocator_.on_punch_failed(result.error());
   if (!result && !is_refill) {
     log::remind(log::Level::kWarn, "spill_room_not_given_back",
@@ -208,7 +210,7 @@ void SpaceReclaimer::on_work_done(uint64_t tag, const Result<void>& result) {
                 files_.options.path);
   }
   if (call.kind == DiskOrder::Kind::kRemove) return;
-  const bool is_hole = is_punch == result.has_value();
+  const bool is_hole = is_punch == is_done;
   files_.segments.find(call.extent.segment)->end_change(call.extent.run, is_hole);
 }
 

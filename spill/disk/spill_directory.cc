@@ -15,10 +15,11 @@ SpillDirectory::SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDi
       staging_(staging),
       mark_(recovered.mark),
       unread_segments_(recovered.unread_segments),
-      health_(files_, [this](const Error& error) { committer_.fail_waiting(error); }),
+      health_(files_, std::bind_front(&SpillDirectory::on_suspended, this)),
       committer_(files_, staging, health_, counts_, std::move(recovered.backlog),
                  std::bind_front(&SpillDirectory::on_commit, this)),
-      allocator_(files_, health_, committer_, recovered.next_number),
+      ballast_(files_),
+      allocator_(files_, health_, committer_, ballast_, recovered.next_number),
       reclaimer_(files_, health_, committer_, allocator_),
       quarantine_(files_.segments),
       foreign_(files_.io) {}
@@ -29,7 +30,7 @@ SpillDirectory::~SpillDirectory() { OBJ_CHECK(is_at_rest()); }
 
 std::optional<SpillExtent> SpillDirectory::reserve(RecordLayout layout, uint64_t least_bytes,
                                                    uint64_t most_bytes, uint32_t slots) {
-  is_held_up_ = is_held_up_ && is_making_room();
+  is_held_up_ = (is_held_up_ && is_making_room()) || ballast_.is_giving_up();
   if (!is_working() || is_held_up_) return std::nullopt;
   may_write_ = may_write_ || find_holes(0);
   if (!may_write_) return std::nullopt;
@@ -45,9 +46,16 @@ std::optional<SpillExtent> SpillDirectory::reserve(RecordLayout layout, uint64_t
     committer_.begin_write(*extent);
     return extent;
   }
+  segment.finish(extent->run, slots);
+  // Without preallocation only a write would show whether the hole can be filled.
+  if (!files_.can_preallocate) {
+    if (auto allocated = files_.segments.reserve_allocated(least_bytes, most_bytes, slots)) {
+      committer_.begin_write(*allocated);
+      return allocated;
+    }
+  }
   // The write waits for this run although a later one may be allocated. Otherwise new records would
   // spread over ever more segments, and keep each from running empty.
-  segment.finish(extent->run, slots);
   // The run's allocated part may be punched too, so the return must pay for all of the run.
   if (!is_making_room() && pay_for(hole_bytes, extent->run.size_bytes)) {
     reclaimer_.refill(extent->segment, least_bytes, hole_bytes);
@@ -96,12 +104,24 @@ SpillDirectory::Hope SpillDirectory::want_room(RecordLayout layout, uint64_t byt
 // there is enough, and holds other writes up so that they do not take it.
 bool SpillDirectory::pay_for(uint64_t bytes, uint64_t most_bytes) {
   if (find_holes(bytes)) {
-    if (allocator_.lacking_bytes(bytes) == 0) return true;
+    if (allocator_.lacking_bytes(bytes) == 0) return hold_ballast();
     const uint64_t lacking = allocator_.lacking_bytes(most_bytes);
     if (lacking <= reclaimer_.returnable_bytes()) reclaimer_.give_back(lacking, true);
   }
   is_held_up_ = is_making_room();
   return false;
+}
+
+// False: it is being taken, or the removals of a failed commit need its space first.
+bool SpillDirectory::hold_ballast() {
+  if (ballast_.is_held()) return true;
+  if (!failure() || committer_.removing_bytes() == 0) ballast_.take();
+  return false;
+}
+
+bool SpillDirectory::may_release_ballast() const {
+  return ballast_.is_draining() && bytes_in_flight() == 0 && !allocator_.has_io_in_flight() &&
+         !reclaimer_.has_io_in_flight();
 }
 
 uint64_t SpillDirectory::shortfall_bytes(const RecordShape& record) const {
@@ -121,8 +141,16 @@ uint64_t SpillDirectory::shortfall_bytes(uint64_t allocated_bytes) const {
 
 void SpillDirectory::abandon(const CommitGroup& group, const Error& error) {
   if (is_of_medium(error)) quarantine_.on_write_failed(group.extent.segment);
+  if (files_.has_overrun(error)) {
+    files_.segments.find(group.extent.segment)->note_refused(group.extent.run);
+  }
   committer_.fail_write(group, error);
   allocator_.on_error(error);
+}
+
+void SpillDirectory::on_suspended(const Error& error) {
+  committer_.fail_waiting(error);
+  if (files_.has_overrun(error)) ballast_.give_up();
 }
 
 bool SpillDirectory::may_removed_return() const {
@@ -182,6 +210,10 @@ void SpillDirectory::on_restored(const Result<void>& result, uint64_t size_bytes
 bool SpillDirectory::step(uint64_t now_ns) {
   const bool is_answering = health_.step(now_ns);
   allocator_.step(now_ns);
+  if (may_release_ballast()) {
+    ballast_.release();
+    allocator_.pause();
+  }
   reclaimer_.step(now_ns);
   quarantine_.step(now_ns);
   foreign_.step(now_ns);
@@ -190,13 +222,15 @@ bool SpillDirectory::step(uint64_t now_ns) {
 }
 
 uint64_t SpillDirectory::due_ns() const {
+  if (may_release_ballast()) return 0;
   return std::min({health_.next_deadline_ns(), committer_.next_deadline_ns(),
                    reclaimer_.next_deadline_ns(), foreign_.next_deadline_ns()});
 }
 
 bool SpillDirectory::is_at_rest() const {
   return !committer_.is_busy() && !allocator_.has_io_in_flight() &&
-         !reclaimer_.has_io_in_flight() && !health_.has_io_in_flight();
+         !reclaimer_.has_io_in_flight() && !health_.has_io_in_flight() &&
+         !ballast_.has_io_in_flight();
 }
 
 bool SpillDirectory::is_idle() const {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "spill/disk/ballast.hh"
 #include "spill/disk/committer.hh"
 #include "spill/disk/directory_recovery.hh"
 #include "spill/disk/disk_health.hh"
@@ -24,6 +25,7 @@ namespace obj {
 //
 //   Committer          makes writes and removals durable
 //   SegmentAllocator   adds segments
+//   Ballast            keeps space back where the file system cannot preallocate
 //   SpaceReclaimer     returns free space to the file system
 //   SegmentQuarantine  avoids segments with bad blocks
 //   ForeignSegments    keeps other nodes' segments open while they are read
@@ -72,6 +74,10 @@ class SpillDirectory {
   void written(CommitGroup group) { committer_.add(std::move(group)); }
   // The group's write failed.
   void abandon(const CommitGroup& group, const Error& error);
+  // Whether a write that has failed in this way may succeed in another place here.
+  bool may_avoid(const Error& error) const {
+    return is_working() && (is_of_medium(error) || files_.has_overrun(error));
+  }
   // Returns false if there is no such record.
   bool remove(SegmentNumber segment, uint64_t offset) { return committer_.remove(segment, offset); }
   // See SpillTier::sync_removals().
@@ -127,7 +133,12 @@ class SpillDirectory {
   void check_invariants() const { files_.segments.check_invariants(); }
 
  private:
-  bool is_making_room() const { return allocator_.has_io_in_flight() || reclaimer_.is_busy(); }
+  bool is_making_room() const {
+    return allocator_.has_io_in_flight() || reclaimer_.is_busy() || ballast_.is_busy();
+  }
+  bool may_release_ballast() const;
+  bool hold_ballast();
+  void on_suspended(const Error& error);
   bool find_holes(uint64_t more_bytes);
   uint64_t shortfall_bytes(uint64_t allocated_bytes) const;
   bool pay_for(uint64_t bytes, uint64_t most_bytes);
@@ -147,6 +158,7 @@ class SpillDirectory {
 
   DiskHealth health_;
   Committer committer_;
+  Ballast ballast_;
   SegmentAllocator allocator_;
   SpaceReclaimer reclaimer_;
   SegmentQuarantine quarantine_;

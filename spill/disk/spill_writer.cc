@@ -542,12 +542,11 @@ void SpillWriter::end(uint64_t index) {
   to.abandon(group->commit, *group->error);
 }
 
-// After a medium error that has not suspended the directory. The first of two copies is not
-// retried: it could land beside the second, which then stands in for it.
+// The first of two copies is not retried: it could land beside the second, which then stands in for
+// it.
 bool SpillWriter::may_retry(uint16_t store, const CommitRecord& record, const Error& error) const {
-  return is_of_medium(error) && directories_[store]->is_working() &&
-         completions_->is_wanted(record.cookie) && record.failures < kRecordRetriesMax &&
-         (options_.copies < 2 || record.entry.copy > 0);
+  return directories_[store]->may_avoid(error) && completions_->is_wanted(record.cookie) &&
+         record.failures < kRecordRetriesMax && (options_.copies < 2 || record.entry.copy > 0);
 }
 
 void SpillWriter::on_committed(uint16_t store, const CommitGroup& group,

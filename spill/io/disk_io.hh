@@ -32,9 +32,11 @@ struct DiskOrder {
   enum class Kind : uint8_t {
     kRead,
     kWrite,
-    kSync,      // of data: what was written before is durable; a directory's: its names
-    kAllocate,  // room for [offset, offset + size_bytes), which the file then has as its size
-    kPunch,     // gives the room back; the bytes read as zero
+    kSync,  // of data: what was written before is durable; a directory's: its names
+    // Room for [offset, offset + size_bytes), which the file then has as its size. This and kPunch
+    // fail with EOPNOTSUPP on some file systems.
+    kAllocate,
+    kPunch,  // gives the room back; the bytes read as zero
     // Of files in the directory `file`, by `name`:
     kCreate,  // a new one, to read and write: `opened`
     kOpen,    // to read: `opened`
@@ -71,6 +73,8 @@ inline bool is_out_of_files(const Error& error) {
 inline bool is_removed(const Error& error) {
   return error.system_errno == ENOENT || error.system_errno == ESTALE;
 }
+
+inline bool is_unsupported(const Error& error) { return error.system_errno == EOPNOTSUPP; }
 
 // What the kernel says of a place that the medium cannot write or read. It says the same of a disk
 // that is gone.

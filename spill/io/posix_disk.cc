@@ -52,13 +52,6 @@ Result<DiskRoom> room_of(int fd) {
   return DiskRoom{status.f_blocks * status.f_frsize, status.f_bavail * status.f_frsize};
 }
 
-ssize_t allocate(int fd, uint64_t offset, uint64_t size_bytes) {
-  const auto from = static_cast<off_t>(offset);
-  const auto bytes = static_cast<off_t>(size_bytes);
-  if (::fallocate(fd, 0, from, bytes) == 0) return 0;
-  return errno == EOPNOTSUPP ? enlarge_file(fd, offset + size_bytes) : -1;
-}
-
 ssize_t run(int fd, const DiskOrder& order) {
   const auto offset = static_cast<off_t>(order.offset);
   const auto bytes = static_cast<off_t>(order.size_bytes);
@@ -66,7 +59,7 @@ ssize_t run(int fd, const DiskOrder& order) {
     case DiskOrder::Kind::kRead: return ::pread(fd, order.memory, order.size_bytes, offset);
     case DiskOrder::Kind::kWrite: return ::pwrite(fd, order.memory, order.size_bytes, offset);
     case DiskOrder::Kind::kSync: return ::fdatasync(fd);
-    case DiskOrder::Kind::kAllocate: return allocate(fd, order.offset, order.size_bytes);
+    case DiskOrder::Kind::kAllocate: return ::fallocate(fd, 0, offset, bytes);
     case DiskOrder::Kind::kPunch:
       return ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes);
     case DiskOrder::Kind::kCreate: return open_segment(fd, order.name, DiskIo::Open::kCreate);
@@ -95,13 +88,6 @@ Result<uint64_t> run_disk_call(int fd, const DiskOrder& order) {
     if (done >= 0) return static_cast<uint64_t>(done);
     if (errno != EINTR) return failed(call_of(order.kind));
   }
-}
-
-int enlarge_file(int fd, uint64_t size_bytes) {
-  struct stat status{};
-  if (::fstat(fd, &status) != 0) return -1;
-  const auto wanted = static_cast<off_t>(size_bytes);
-  return status.st_size >= wanted ? 0 : ::ftruncate(fd, wanted);
 }
 
 Error disk_error(int system_errno, const char* where) {

@@ -68,9 +68,6 @@ class PosixDisk : public DiskIo {
 // Does the order with the calls that block; of one that opens a file, returns the descriptor. Any
 // thread.
 Result<uint64_t> run_disk_call(int fd, const DiskOrder& order);
-// For file systems without preallocation: the file has `size_bytes` at least, and room comes as it
-// is written. 0, or -1 with errno.
-int enlarge_file(int fd, uint64_t size_bytes);
 // kLimit for a full disk, else kSystem.
 Error disk_error(int system_errno, const char* where);
 const char* call_of(DiskOrder::Kind kind);

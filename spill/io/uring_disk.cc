@@ -260,9 +260,6 @@ void UringDisk::complete(uint32_t slot, int32_t result) {
 // does it another way.
 int32_t UringDisk::finish(const DiskOrder& order, uint32_t slot, int32_t result) {
   const int fd = fd_of(order.file);
-  if (order.kind == DiskOrder::Kind::kAllocate && result == -EOPNOTSUPP) {
-    return enlarge_file(fd, order.offset + order.size_bytes) == 0 ? 0 : -errno;
-  }
   if (order.kind == DiskOrder::Kind::kCheckName && order.name != nullptr && result == 0) {
     return is_directory(order.file, statuses_[slot]) ? 0 : -ENOENT;
   }

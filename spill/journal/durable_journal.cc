@@ -2,6 +2,7 @@
 #include "spill/journal/durable_journal.hh"
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <future>
 #include <optional>
@@ -110,9 +111,10 @@ void DurableJournal::sync(DoneCallback done) {
 
 void DurableJournal::step(uint64_t now_ns) {
   constexpr uint64_t kRetryPauseNs = 1'000'000'000;
-  if (retry_ns_ == 0) retry_ns_ = now_ns + kRetryPauseNs;
+  constexpr uint64_t kSpacePauseNs = 100'000'000;
+  if (retry_ns_ == 0) retry_ns_ = now_ns + (awaits_space() ? kSpacePauseNs : kRetryPauseNs);
   if (!waiters_.empty()) answer_waiters(now_ns);
-  if (changes_.empty() ? now_ns >= retry_ns_ : !is_writing()) hand_over();
+  if (changes_.empty() || awaits_space() ? now_ns >= retry_ns_ : !is_writing()) hand_over();
   timer_.fire_by(retry_ns_);
   if (!waiters_.empty()) timer_.fire_by(waiters_.front().deadline_ns);
 }
@@ -125,11 +127,20 @@ void DurableJournal::hand_over() {
        changes = std::exchange(changes_, {})]() mutable {
         *written = writer->write(batch, std::move(changes));
       },
-      [this, written] {
-        outcome_ = std::move(*written);
-        if (!outcome_.result) retry_ns_ = 0;
-        timer_.wake();
-      });
+      [this, written] { on_written(std::move(*written)); });
+}
+
+void DurableJournal::on_written(Outcome outcome) {
+  outcome_ = std::move(outcome);
+  const int error = outcome_.result ? 0 : outcome_.result.error().system_errno;
+  refusals_in_a_row_ = error == ENOSPC || error == EDQUOT ? refusals_in_a_row_ + 1 : 0;
+  if (!outcome_.result) retry_ns_ = 0;
+  timer_.wake();
+}
+
+bool DurableJournal::awaits_space() const {
+  constexpr uint32_t kRefusalsMax = 10;
+  return refusals_in_a_row_ > 0 && refusals_in_a_row_ <= kRefusalsMax;
 }
 
 void DurableJournal::answer_waiters(uint64_t now_ns) {
@@ -139,7 +150,7 @@ void DurableJournal::answer_waiters(uint64_t now_ns) {
   has_found_entries_ = outcome_.has_found_entries;
   // A waiter that a callback adds has no deadline yet, and waits for the next step.
   while (!waiters_.empty() && waiters_.front().deadline_ns != 0) {
-    const bool has_ended = waiters_.front().batch <= outcome_.batch;
+    const bool has_ended = waiters_.front().batch <= outcome_.batch && !awaits_space();
     if (!has_ended && now_ns < waiters_.front().deadline_ns) return;
     const DoneCallback done = std::move(waiters_.front().done);
     waiters_.pop_front();

@@ -20,7 +20,9 @@
 namespace obj {
 
 // Group commit: its timer hands all changes that have gathered to a job, which writes them with one
-// sync. One job runs at a time. A failed write is repeated every second.
+// sync. One job runs at a time. A failed write is repeated every second. One that finds no space
+// is first repeated quickly for a second, while its callers wait: a spill directory on the same
+// file system gives up its Ballast meanwhile.
 //
 // Lifetime: the timer queue and the workers must outlive it.
 // Threads:  the reactor thread.
@@ -64,9 +66,11 @@ class DurableJournal : public Journal {
   };
 
   bool is_writing() const { return outcome_.batch < last_batch_; }
+  bool awaits_space() const;
   void copy_entries();
   void step(uint64_t now_ns);
   void hand_over();
+  void on_written(Outcome outcome);
   void answer_waiters(uint64_t now_ns);
 
   const std::string path_;
@@ -80,6 +84,7 @@ class DurableJournal : public Journal {
   uint64_t last_batch_ = 0;             // batches are numbered from 1
   Outcome outcome_;
   uint64_t retry_ns_ = kForeverNs;  // 0: a write has failed, and no step() has seen it
+  uint32_t refusals_in_a_row_ = 0;  // for lack of space
   std::deque<Waiter> waiters_;
   Timer timer_;
 };

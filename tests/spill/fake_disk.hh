@@ -8,6 +8,8 @@
 //   of writes that had not completed; a file whose directory was not synced may be gone;
 // - the disk is full; a file or directory is removed, or another one is at its path; bytes are
 // flipped, files cut off;
+// - a quota is reached, which room() does not show, on a file system that may lack preallocation or
+//   holes, copy on write, or refuse a write only at the sync;
 // - there are no descriptors left;
 // - a directory's server does not answer, and nothing completes there.
 // Memory is read and written at completion, as a device may: whoever reuses it before is found out.
@@ -23,6 +25,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/check.hh"
@@ -44,6 +47,7 @@ class FakeStorage {
     std::vector<std::byte> durable;  // what a power loss leaves for certain
     std::vector<Write> unsynced;     // since the last sync, in order
     std::set<uint64_t> holes;        // blocks that take no space
+    bool has_refused_write = false;  // for the next sync to report
     bool is_name_durable = false;
     bool is_linked = true;
   };
@@ -57,6 +61,14 @@ class FakeStorage {
 
   std::map<std::string, std::shared_ptr<Directory>> directories;
   uint64_t total_bytes = uint64_t{1} << 30;
+  std::optional<uint64_t> quota_bytes;  // for writes
+  struct Abilities {
+    bool preallocates = true;
+    bool punches = true;
+    bool overwrites = true;       // false: each write needs a free block
+    bool refuses_at_once = true;  // false: at the next sync, as through a page cache
+  };
+  Abilities abilities;
 
   uint64_t used_bytes() const {
     uint64_t sum = 0;
@@ -275,7 +287,7 @@ class FakeDisk : public DiskIo {
   }
 
   static std::unexpected<Error> failed(int system_errno) {
-    const bool is_full = system_errno == ENOSPC;
+    const bool is_full = system_errno == ENOSPC || system_errno == EDQUOT;
     return std::unexpected(
         Error{is_full ? ErrorCode::kLimit : ErrorCode::kSystem, system_errno, "fake disk"});
   }
@@ -322,10 +334,31 @@ class FakeDisk : public DiskIo {
   }
   Result<uint64_t> write(const DiskOrder& order, uint64_t bytes) {
     FakeStorage::File& file = *open_[order.file].file;
+    if (const uint64_t granted = within_quota(file, order.offset, bytes); granted < bytes) {
+      if (granted == 0 && storage_.abilities.refuses_at_once) return failed(EDQUOT);
+      if (granted == 0) {
+        file.has_refused_write = true;
+        return bytes;
+      }
+      bytes = granted;
+    }
+    if (!storage_.abilities.preallocates) add_holes(file, file.now.size(), order.offset);
     if (order.offset + bytes > file.now.size()) file.now.resize(order.offset + bytes);
     fill_holes(file, order.offset, order.offset + bytes);
     std::memcpy(file.now.data() + order.offset, order.memory, bytes);
     file.unsynced.push_back({order.offset, {order.memory, order.memory + bytes}});
+    return bytes;
+  }
+  // How many of the bytes, from the first on, find space.
+  uint64_t within_quota(const FakeStorage::File& file, uint64_t offset, uint64_t bytes) const {
+    if (!storage_.quota_bytes) return bytes;
+    uint64_t used = storage_.used_bytes();
+    for (uint64_t at = offset; at < offset + bytes; at += FakeStorage::kBlock) {
+      const bool is_new = at >= file.now.size() || file.holes.contains(at / FakeStorage::kBlock);
+      const bool needs_block = is_new || !storage_.abilities.overwrites;
+      if (needs_block && used + FakeStorage::kBlock > *storage_.quota_bytes) return at - offset;
+      if (is_new) used += FakeStorage::kBlock;
+    }
     return bytes;
   }
   Result<uint64_t> sync(const DiskOrder& order) {
@@ -340,9 +373,11 @@ class FakeDisk : public DiskIo {
       std::ranges::copy(each.bytes, file.durable.begin() + static_cast<ptrdiff_t>(each.offset));
     }
     file.unsynced.clear();
+    if (std::exchange(file.has_refused_write, false)) return failed(EDQUOT);
     return uint64_t{0};
   }
   Result<uint64_t> allocate(const DiskOrder& order) {
+    if (!storage_.abilities.preallocates) return failed(EOPNOTSUPP);
     FakeStorage::File& file = *open_[order.file].file;
     const uint64_t end = order.offset + order.size_bytes;
     const uint64_t size = file.now.size();
@@ -366,6 +401,7 @@ class FakeDisk : public DiskIo {
                      file.holes.lower_bound(end / FakeStorage::kBlock));
   }
   Result<uint64_t> punch(const DiskOrder& order) {
+    if (!storage_.abilities.punches) return failed(EOPNOTSUPP);
     add_holes(*open_[order.file].file, order.offset, order.offset + order.size_bytes);
     auto& now = open_[order.file].file->now;
     std::memset(now.data() + order.offset, 0, order.size_bytes);

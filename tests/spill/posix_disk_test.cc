@@ -24,16 +24,6 @@ class LastOutcome : public DiskCompletions {
   std::optional<Result<uint64_t>> outcome;
 };
 
-TEST(PosixDisk, room_taken_without_preallocation_never_cuts_a_file_off) {
-  const TempDir directory;
-  const UniqueFd file(::open(directory.file("segment").c_str(), O_RDWR | O_CREAT, 0600));
-  ASSERT_GE(file.get(), 0);
-  ASSERT_EQ(enlarge_file(file.get(), 8192), 0);
-  EXPECT_EQ(::lseek(file.get(), 0, SEEK_END), 8192);
-  ASSERT_EQ(enlarge_file(file.get(), 4096), 0);  // a run in the middle of a segment
-  EXPECT_EQ(::lseek(file.get(), 0, SEEK_END), 8192);
-}
-
 TEST(PosixDisk, uses_the_page_cache_only_if_direct_io_needs_more_than_a_block) {
   const TempDir folder;
   const UniqueFd file(::open(folder.file("segment").c_str(), O_RDWR | O_CREAT, 0600));
