@@ -61,6 +61,16 @@ def may_isolate():
                           check=False, capture_output=True).returncode == 0
 
 
+def may_make_drives():
+    """As tests/cluster/chaos_disks.py asks for it. A container may refuse to open the devices."""
+    try:
+        for device in "/dev/fuse", "/dev/loop-control":
+            os.close(os.open(device, os.O_RDWR))
+    except OSError:
+        return False
+    return os.geteuid() == 0
+
+
 def swift_installed():
     """As tests/spill/s3/support/s3_server.py needs it, for Debian's Python."""
     try:
@@ -106,6 +116,7 @@ CONDITIONS = {
     "no-swift": lambda: not swift_installed(),
     "no-etcd": lambda: shutil.which("etcd") is None,
     "no-tun": lambda: not os.access("/dev/net/tun", os.W_OK),
+    "no-drives": lambda: not may_make_drives(),
     "no-micromamba": lambda: shutil.which("micromamba") is None,
     "no-history": lambda: not has_first_release(),
     "no-uml": lambda: not (os.path.exists("/usr/src/linux-source-6.1.tar.xz")

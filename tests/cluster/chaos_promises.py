@@ -60,8 +60,9 @@ class Call:
 
     def __str__(self):
         answer = self.error or ("ok" if self.read is None else f"read #{self.read}")
-        return (f"{self.kind} #{self.number} of {self.name or self.job.scope} on node {self.node} "
-                f"{self.options or ''}: {answer} at {self.end % 1000:.3f} {self.text}")
+        return (f"{self.kind} #{self.number} of {self.name[:40] or self.job.scope} "
+                f"on node {self.node} {self.options or ''}: {answer} "
+                f"at {self.end % 1000:.3f} {self.text}")
 
 
 @dataclasses.dataclass
@@ -72,6 +73,7 @@ class History:
     calls: list = dataclasses.field(default_factory=list)
     kills: list = dataclasses.field(default_factory=list)  # (from, until it ran again, node)
     restarts: list = dataclasses.field(default_factory=list)  # the same, of `objctl restart`
+    unreadable: list = dataclasses.field(default_factory=list)  # the same, of a disk's read errors
     disconnects: list = dataclasses.field(default_factory=list)  # (time, node), from a directory
     recoveries: list = dataclasses.field(default_factory=list)  # times
     faults: list = dataclasses.field(default_factory=list)  # (time, text)
@@ -197,6 +199,10 @@ class Promises:
         """A failed put is no request, so this also shows that it removes nothing else."""
         if get.error in {"DisconnectedError", "TimedOutError"} and get.kind == "get":
             return
+        if get.error and get.error not in {"NotFoundError", "LostError"} and any(
+                node == get.node and since < get.end and get.begin < until
+                for since, until, node in self.history.unreadable):
+            return  # the node cannot read its record now, and says so
         for put in self.puts[get.name]:
             if not put.is_ok or get.begin < put.end or get.read == put.number:
                 continue

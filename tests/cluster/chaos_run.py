@@ -29,6 +29,8 @@ RESTARTS = "a restart succeeds, or says to try again"
 HEAD = struct.Struct("<I")
 COUNTER = "counter"
 REPLACED = [f"replaced{number}" for number in range(3)]
+NAME_BYTES_MAX = 1024
+BURST = 128  # so many long names exceed any one message
 
 # What the writers of a name do. Without deletes, nothing excuses a loss.
 Habit = collections.namedtuple("Habit", "exclusive scoped deletes")
@@ -40,6 +42,10 @@ def value_of(number):
     """Mostly small, and sometimes larger than a chunk of a pull."""
     block = hashlib.sha256(HEAD.pack(number)).digest()
     return HEAD.pack(number) + block * (40_000 if number % 499 == 0 else 1 + number % 200)
+
+
+def long_names(stem):
+    return [f"{stem}-{number}".ljust(NAME_BYTES_MAX, "-") for number in range(BURST)]
 
 
 class Client:
@@ -64,24 +70,44 @@ class Client:
             self.store = connect_alone(self.site.socket(self.node))
         return self.store
 
-    def call(self, call, action):
+    def batch(self, calls, action):
+        """`action` takes the store, and returns the outcome of each call."""
         try:
             store = self.connected()
         except objd.Error as error:
-            call.error = type(error).__name__
+            for call in calls:
+                call.error = type(error).__name__
             time.sleep(0.05)
-            return call
-        call.number, call.begin = next(self.numbers), time.time()
-        self.history.calls.append(call)
+            return
+        for call in calls:
+            call.number, call.begin = next(self.numbers), time.time()
+        self.history.calls.extend(calls)
         try:
-            action(store, call)
+            outcomes = action(store)
         except objd.Error as error:
-            call.error, call.text = type(error).__name__, error.args[0][:150]
-            call.is_unknown = error.outcome_unknown
-        call.end = time.time()
-        if call.error == "DisconnectedError":
+            outcomes = [error] * len(calls)
+        for call, outcome in zip(calls, outcomes, strict=True):
+            if isinstance(outcome, objd.Error):
+                call.error, call.text = type(outcome).__name__, outcome.args[0][:150]
+                call.is_unknown = outcome.outcome_unknown
+            call.end = time.time()
+        if any(call.error == "DisconnectedError" for call in calls):
             self.close()
+
+    def call(self, call, action):
+        self.batch([call], lambda store: [action(store, call)])
         return call
+
+    def put_many(self, names, replace=False, **options):
+        kind = "replace" if replace else "put"
+        calls = [Call(kind, self.node, name, options=options) for name in names]
+        self.batch(calls, lambda store: store.put_many(
+            {call.name: value_of(call.number) for call in calls}, timeout=2, replace=replace,
+            return_exceptions=True, **options))
+
+    def delete_many(self, names):
+        self.batch([Call("delete", self.node, name) for name in names],
+                   lambda store: store.delete_many(names, return_exceptions=True))
 
     def put(self, name, job=None, tickets=None, **options):
         def action(store, call):
@@ -144,6 +170,9 @@ class Client:
 
 class Run(contextlib.ExitStack):
     """Clients, faults and their history."""
+    KINDS = ["kill", "pause", "isolate", "mute", "deafen", "split", "restart", "restart"]
+    LENGTHS = [0.3, 1.5, LOSS_S + GRACE_S + 2]
+    DURABLE_SHARE = 0.25
 
     def __init__(self, site, seed):
         super().__init__()
@@ -191,7 +220,7 @@ class Run(contextlib.ExitStack):
             client.end_job()
         else:
             options = {"replicas": replicas, "exclusive": dice.random() < habit.exclusive}
-            if self.site.has_storage and dice.random() < 0.25:
+            if self.site.has_storage and dice.random() < self.DURABLE_SHARE:
                 options["durable"] = True
             job = client.job() if dice.random() < habit.scoped else None
             if client.put(name, job, self.tickets, **options).error == "ScopeEndedError":
@@ -210,6 +239,20 @@ class Run(contextlib.ExitStack):
 
     def read_replaced(self, client, dice):
         client.get(dice.choice(REPLACED), way=dice.choice(WAYS))
+
+    def burst(self, client, dice):
+        """Batches of replicated puts, replaces and deletes of the longest names."""
+        own, shared = long_names(f"long{client.node}"), long_names("long-replaced")
+        options = {"replicas": 2,
+                   "durable": self.site.has_storage and dice.random() < self.DURABLE_SHARE}
+        for write, names in ((functools.partial(client.put_many, **options), own),
+                             (functools.partial(client.put_many, replace=True, **options), shared),
+                             (client.delete_many, own)):
+            write(names)
+            for name in dice.sample(names, 4):
+                client.get(name, way=dice.choice(WAYS))
+            if self.stop.wait(4 * dice.random()):
+                return
 
     def outdate(self, old, new, process, reader, dice):
         """The reader's node learns that `old` has a name. Then that put is replaced, or deleted,
@@ -269,8 +312,7 @@ class Run(contextlib.ExitStack):
 
     def restart_some(self):
         """Tries the nodes that run until one restarts, amid the faults that have begun."""
-        nodes = [node for node in self.site.nodes
-                 if node in self.site.processes and node not in self.site.paused]
+        nodes = [node for node in self.site.nodes if self.site.may_restart(node)]
         self.random.shuffle(nodes)
         any(self.restart(node) for node in nodes)
 
@@ -291,6 +333,16 @@ class Run(contextlib.ExitStack):
             site.drop([link[::-1] for link in self.around(side)])
         return []
 
+    def heal(self):
+        """Returns further nodes that have died of the faults."""
+        self.site.heal()
+        return []
+
+    def first_faults(self):
+        """Even a short run has a restart, a kill, a pause, a partition, and a fault that outlasts
+        all timeouts."""
+        return [*zip(self.KINDS, self.random.sample(self.LENGTHS, 3)), ("restart", 0.3)]
+
     def disturb(self, kinds, seconds):
         for name, count in self.site.read_counts().items():
             self.read_counts[name] = max(self.read_counts.get(name, 0), count)
@@ -299,7 +351,7 @@ class Run(contextlib.ExitStack):
         if "restart" in kinds:
             self.restart_some()
         time.sleep(seconds)
-        self.site.heal()
+        killed += self.heal()
         self.history.kills += [(began, time.time(), node) for node in killed]
         self.note("healed")
 
@@ -338,7 +390,7 @@ class Run(contextlib.ExitStack):
             for node in self.site.nodes
             for number, step in enumerate((self.write, self.replicate, self.replicate, self.read,
                                            self.count, self.replace, self.read_replaced,
-                                           outdaters[node]))]
+                                           outdaters[node], self.burst))]
         if not self.recover():
             return
         # A node uses no hints while it stores a hidden put, and the writers soon make some.
@@ -347,11 +399,7 @@ class Run(contextlib.ExitStack):
             outdate(reader, dice)
         for thread in threads:
             thread.start()
-        # Even a short run has a restart, a kill, a pause, a partition, and a fault that outlasts
-        # all timeouts.
-        kinds = ["kill", "pause", "isolate", "mute", "deafen", "split", "restart", "restart"]
-        lengths = [0.3, 1.5, LOSS_S + GRACE_S + 2]
-        first = list(zip(kinds, self.random.sample(lengths, 3))) + [("restart", 0.3)]
+        first = self.first_faults()
         deadline = time.monotonic() + seconds
         is_serving = True
         while is_serving and (first or time.monotonic() < deadline):
@@ -361,7 +409,8 @@ class Run(contextlib.ExitStack):
                 self.disturb([kind], length)
             else:
                 count = self.random.choice((1, 1, 2))
-                self.disturb(self.random.choices(kinds, k=count), self.random.choice(lengths))
+                self.disturb(self.random.choices(self.KINDS, k=count),
+                             self.random.choice(self.LENGTHS))
             is_serving = self.recover()
         self.stop.set()
         for thread in threads:
@@ -526,6 +575,21 @@ def plant_outage(run, _):
     run.recover(patience_s=0)
 
 
+def find_planted(run, plants):
+    """Ends the test unless each of the `plants` breaks its promise."""
+    if not run.recover():
+        sys.exit(f"the cluster does not start: {run.violations()}\n{run.site.log(0)}")
+    for promise, plant in plants.items():
+        deadline = time.monotonic() + PATIENCE_S
+        # An exception may apply by chance, on a machine that stalls.
+        while promise not in {each.promise for each in run.violations()}:
+            if time.monotonic() > deadline:
+                sys.exit(f"a planted fault was not found: {promise}\n"
+                         f"{run.history.calls[-1]}\n{run.site.log(0)[-3000:]}")
+            plant(run, f"planted{next(Client.numbers)}")
+        print(f"found the planted fault: {promise}")
+
+
 def test_the_checks(site):
     plants = {chaos_promises.BYTES: plant_wrong_bytes, chaos_promises.KEPT: plant_loss,
               chaos_promises.DELETED: plant_idle_delete, chaos_promises.HIDDEN: plant_shown_rival,
@@ -536,17 +600,7 @@ def test_the_checks(site):
               chaos_promises.AGREED: plant_disagreement,
               NO_CRASH: plant_crash, SERVICE: plant_outage}
     with Run(site, 0) as run:
-        if not run.recover():
-            sys.exit(f"the cluster does not start: {run.violations()}\n{site.log(0)}")
-        for promise, plant in plants.items():
-            deadline = time.monotonic() + PATIENCE_S
-            # An exception may apply by chance, on a machine that stalls.
-            while promise not in {each.promise for each in run.violations()}:
-                if time.monotonic() > deadline:
-                    sys.exit(f"a planted fault was not found: {promise}\n"
-                             f"{run.history.calls[-1]}\n{site.log(0)[-3000:]}")
-                plant(run, f"planted{next(Client.numbers)}")
-            print(f"found the planted fault: {promise}")
+        find_planted(run, plants)
     site.kill(0)
     site.heal()
 
@@ -576,6 +630,9 @@ def test_the_daemons(site, seed, seconds):
     kinds = "put", "put failed", "replace", "delete", "get", "audit", "step"
     if min(calls[kind] for kind in kinds) < 20 or min(run.read_counts.values()) == 0:
         sys.exit("the clients made too few calls to show anything")
+    if not {"put", "replace", "delete"} <= {call.kind for call in run.history.calls
+                                            if call.is_ok and len(call.name) == NAME_BYTES_MAX}:
+        sys.exit("no burst of long names has succeeded")
 
 
 def test_the_pool(site, seed, seconds):

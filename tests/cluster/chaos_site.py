@@ -86,6 +86,9 @@ class Site(Cluster):
         self.processes[host].send_signal(signal.SIGSTOP)
         self.paused.add(host)
 
+    def may_restart(self, node):
+        return node in self.processes and node not in self.paused
+
     def restart(self, node):
         """Runs `objctl restart`. Returns its complaint, which is empty after a success."""
         done = self.daemons[node].call("restart")
