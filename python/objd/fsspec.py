@@ -453,7 +453,7 @@ class _Writer(AbstractBufferedFile):
 
     def _give_up(self, why: str) -> None:
         if self._upload is not None and self._pid == os.getpid():
-            _log.warning("objd://%s was not written, because %s", self.path, why)
+            _log.warning("%r was not written, because %s", f"objd://{self.path}", why)
         self.discard()
 
     def _attempt(self, step: Callable[[Upload, Any], Any], argument: object) -> Any:
