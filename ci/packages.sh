@@ -98,6 +98,9 @@ slurm_packages=(slurmctld slurmd slurm-client munge mpich)
 # Only for the tier engines: the guide to vLLM calls it.
 engines_packages=(curl)
 
+# Only for the tier chaos: drives that lose power, and a second file system for them.
+chaos_packages=(python3-fusepy xfsprogs)
+
 # Only for the tier counts: bench/python/instructions.py.
 counts_packages=(valgrind)
 
