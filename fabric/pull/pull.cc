@@ -748,8 +748,10 @@ void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns,
   last_cause_ = {.error = error, .object = id_, .node = source.source.node};
   if (fault == ReadFault::kUnreachable) source.unreachable = true;
   // Lack of room passes, so only the deadlines of the calls end that wait.
-  if (fault == ReadFault::kBusy && !lacks_source_)
-    give_up_at_ns_ = now_ns + ns(options_.give_up_ms);
+  if (fault == ReadFault::kBusy) {
+    source.unreachable = false;
+    if (!lacks_source_) give_up_at_ns_ = now_ns + ns(options_.give_up_ms);
+  }
   // Reads that were posted together often fail together: that is one failure.
   if (now_ns >= source.retry_at_ns) source.retry_at_ns = now_ns + source.retry.next(jitter_);
 }

@@ -52,11 +52,11 @@ def test_a_node_with_few_places_serves_group_after_group():
 
 
 def test_reads_wait_for_a_place():
-    """The exchanges take 64 places, and the hub has 40."""
+    """The exchanges take 64 places, and the hub has 50."""
     value = bytes(range(256)) * 300
     with support.Cluster(**SETTINGS) as cluster:
         cluster.add_directory()
-        hub = cluster.add(on=("prlimit", "--nofile=160")).store
+        hub = cluster.add(on=("prlimit", "--nofile=200")).store
         reads = []
         for other in [cluster.add().store for _ in range(16)]:
             for writer, reader in (hub, other), (other, hub):

@@ -525,6 +525,8 @@ TEST(Pull, fails_when_sources_answer_with_errors_for_too_long) {
 TEST(Pull, goes_on_while_no_connection_has_room) {
   Driven driven(100);
   driven.start({source_at(3, 100)});
+  // A holder that has run out of descriptors may first break a dial.
+  driven.read_failed(driven.read(0).part, {ErrorCode::kDisconnected, 0, "connect"});
   const uint64_t until_ns = driven.now_ns + 20'000 * kMs;
   while (!driven.pull.ended() && driven.now_ns < until_ns) {
     if (driven.can_read(0)) driven.read_failed(driven.read(0).part, {ErrorCode::kLimit, 0, "dial"});
