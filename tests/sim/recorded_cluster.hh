@@ -621,6 +621,7 @@ class RecordedCluster {
     }
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
+      if (!is_recorded(each.attributes)) continue;
       visit(node.bytes(each), put.version, each.attributes.is_replacing());
     }
     for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
