@@ -175,10 +175,11 @@ def test_refs_outlast_restarts_of_the_daemon_while_their_owner_is_idle(cluster):
 
 
 def test_a_rebuilt_object_stays_after_the_loss_of_its_owners_node(cluster):
-    survivor, _, victim = (cluster.add() for _ in range(3))
+    survivor, third, victim = (cluster.add() for _ in range(3))
     with objd.connect(victim.socket) as writer, objd.connect(survivor.socket) as reader:
         reference = writer.put_ref("first", rebuild=lambda: "again", visible=True)
         victim.kill()
         wait_until(lambda: reference.id in reader)
         outlast_grace(reader)
         assert reader.get(reference.id, 0) == "again"
+        assert third.store.get(reference.id) == "again"
