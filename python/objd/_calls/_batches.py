@@ -184,8 +184,8 @@ def _pin_batch(client: Client, keys: Keys, terms: Terms, kinds: Tolerated) -> li
     if not keys:
         return []
     # The first attempt takes what is in memory, and needs no thread.
-    slots: list[Any]
-    slots, message = client._get_many(keys, 0, terms.if_exists)
+    results, message = client._get_many(keys, 0, terms.if_exists)
+    slots = cast(list[Any], results)
     try:
         if message:
             _pin_rest(client, keys, slots, message, terms, kinds)
