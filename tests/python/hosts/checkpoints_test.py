@@ -540,9 +540,8 @@ def test_a_dtensor_takes_its_part_of_a_whole_value(store):
         state = {"w": spread(0 * whole, Shard(1))}
         store.get_into("whole", state)
         assert torch.equal(state["w"].full_tensor(), whole)
-        store.put(f"shard{rank}", state)
-        with pytest.raises(ValueError, match="one rank's shard"):
-            store.get_into(f"shard{rank}", {"w": 0 * whole})
+        with pytest.raises(TypeError, match="only a part"):
+            store.put(f"shard{rank}", state)
 
     run_ranks(2, run)
 

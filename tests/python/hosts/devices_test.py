@@ -729,9 +729,9 @@ def test_detaching_a_load_waits_for_its_copies_and_not_for_a_save(store, monkeyp
 
 def test_a_detached_write_stores_nothing_of_what_the_blocks_get_later(store, monkeypatch):
     tensor, later, keys = zeros(8, 3 * MIB // 2), torch.ones(1).to(DEVICE), list("abcdefgh")
-    puts, goes_on, put_buffers = threading.Event(), threading.Event(), objd.Store.put_buffers
-    monkeypatch.setattr(objd.Store, "put_buffers", lambda *given, **options: (
-        puts.set(), goes_on.wait(support.DEADLINE), put_buffers(*given, **options))[-1])
+    puts, goes_on, put = threading.Event(), threading.Event(), objd.Store._write
+    monkeypatch.setattr(objd.Store, "_write", lambda *given, **options: (
+        puts.set(), goes_on.wait(support.DEADLINE), put(*given, **options))[-1])
     with objd.kv.PrefixCache("m", store, lookup_timeout=10) as cache:
         write = cache.write(keys, cache.register_layout([tensor]).blocks(range(8)))
         assert puts.wait(support.DEADLINE)

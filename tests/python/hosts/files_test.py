@@ -418,7 +418,7 @@ def test_options_may_be_text_from_the_environment(nodes, monkeypatch):
 
     for text in "no", "0", "False", "off", "yes", "1", "TRUE", "on":
         files = configured(partial=text, durable=text)._files
-        assert files.partial is files.durable is (text in ("yes", "1", "TRUE", "on"))
+        assert files.partial == files.durable == (text in ("yes", "1", "TRUE", "on"))
     configured(replicas="2", part_size="2", timeout="None", grace="2.5").pipe("f", b"abc")
     assert nodes[0].describe("f").replicas == 2 and parts(nodes[0])
     for name in "partial", "durable", "replicas", "part_size", "timeout", "grace":

@@ -324,11 +324,11 @@ class TestOneRank:
     def test_a_slow_save_does_not_store_a_block_of_its_next_owner(self, engine, monkeypatch):
         tokens, go_on = prompt(400), threading.Event()
 
-        def slow_put(*arguments, put=objd.Store.put_buffers, **options):
+        def slow_put(*arguments, put=objd.Store._write, **options):
             go_on.wait(support.DEADLINE)
             return put(*arguments, **options)
 
-        monkeypatch.setattr(objd.Store, "put_buffers", slow_put)
+        monkeypatch.setattr(objd.Store, "_write", slow_put)
         engine.check(engine.add(tokens))
         engine.check(engine.add(prompt(470)))
         go_on.set()
