@@ -30,7 +30,7 @@ def test_the_other_versions_read_it_all(nodes, monkeypatch):
     dcp.save(state(1), storage_writer=CheckpointWriter(store, "run", step=1))
     with monkeypatch.context() as patch:  # as if the writer had died after its commit
         patch.setattr(objd.torch._saves.Saves, "_enter",
-                      lambda _, save, member: member.scope(save.scope, lasting=True))
+                      lambda _, save, member, __: member.scope(save.scope, lasting=True))
         dcp.save(state(2), storage_writer=CheckpointWriter(store, "run", step=2))
     store.put_many({"array": ARRAY, "state": state(3), "sparse": torch.eye(3).to_sparse(),
                     "table": pyarrow.table(COLUMNS), "frame": pandas.DataFrame(ARRAY)},
