@@ -17,12 +17,12 @@ PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "d
 FIGURES = ROOT / "docs/internals/figures.md"
 TABLES = {"figures": FIGURES, "verbs": FIGURES, "instructions": FIGURES, "scale": FIGURES,
           "daemons": FIGURES, "folders": FIGURES, "spread": PAGE, "peers": PAGE, "streams": PAGE,
-          "trouble": PAGE, "adapters": PAGE}
+          "trouble": PAGE, "adapters": PAGE, "checkpoints": PAGE}
 # The rows that the README shows: the table, the label there, and what the README adds to it.
 HEADLINES = [("peers", "local get, 1 MiB", ""),
              ("peers", "remote get, 64 MiB", ""),
-             ("adapters", "checkpoint save, 512 MiB", ""),
-             ("adapters", "checkpoint load, 512 MiB", ""),
+             ("checkpoints", "checkpoint save, 512 MiB, two copies", ""),
+             ("checkpoints", "checkpoint load, 512 MiB, two copies", ""),
              ("peers", "remote read, 64 MiB", ""),
              ("spread", "first read", ", 4 KiB"),
              ("spread", "256 shuffled samples, by gets", ""),
@@ -147,6 +147,10 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
         text = output(arguments.hosts_python, ROOT / "bench/adapters/measure.py", "--build",
                       arguments.build, "--plot", plot)
         return f"![The speed-ups of the table below]({plot.name})\n\n{text}"
+    if table == "checkpoints":
+        return split_aims(output(arguments.hosts_python, ROOT / "bench/adapters/measure.py",
+                                 "--build", arguments.build, "--only", "replicas",
+                                 "--plot", os.devnull))[0]
     if table == "scale":
         return output(f"{arguments.build}/bench/directory/bench_directory_scale", "100", "10000")
     tools = f"{arguments.build}/tools"
