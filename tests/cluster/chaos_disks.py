@@ -155,6 +155,11 @@ class DiskSite(Site):
         super().__init__(nodes, directories, has_etcd, has_storage=True)
         self.disks = [Disk(self.folder / f"disk{host}", kind) for host in self.hosts]
         self.seed = seed
+        self.cuts = []  # (time, node)
+
+    def disconnects(self):
+        """A node works on for a moment after its power cut has begun, and logs nothing of it."""
+        return [*super().disconnects(), *self.cuts]
 
     def open(self):
         # Each daemon has a copy of the test's mounts, to which an unmount must spread.
@@ -193,6 +198,7 @@ class DiskSite(Site):
         for host in hosts:
             self.disks[host].become(Mode.OFF)
         self.kill(*running)
+        self.cuts += [(time.time(), host) for host in running if host in self.nodes]
         for host in hosts:
             self.disks[host].power_off()
 
