@@ -93,7 +93,7 @@ def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None
     objects: list[Any] = []
     id_of = Id.from_name
     pairs = iter(items.items() if isinstance(items, Mapping) else items)
-    must_copy = not _is_passive(pairs)
+    must_copy = not is_passive(pairs)
     for key, value in pairs:
         keys.append(key)
         encoded = encode(id_of(key), value)
@@ -104,10 +104,10 @@ def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None
     return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout, options), True)
 
 
-def _is_passive(iterator: Iterator[Any]) -> bool:
+def is_passive(iterator: Iterator[Any]) -> bool:
     """Returns False if asking for the next item may change the memory of an earlier one."""
     if type(iterator) is zip:
-        return all(map(_is_passive, iterator.__reduce__()[1]))
+        return all(map(is_passive, iterator.__reduce__()[1]))
     return type(iterator) in _PASSIVE_ITERATORS
 
 

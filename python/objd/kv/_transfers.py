@@ -11,6 +11,7 @@ import threading
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Any
 
+from objd._calls._writes import is_passive
 from objd._device import _device_bytes
 from objd._device._device_bytes import DeviceBytes
 from objd._device._devices import BUFFER_BYTES, Staging, Streams
@@ -245,12 +246,13 @@ def transfer_of(pages: Blocks | Iterable[Any], is_write: bool) -> tuple[Transfer
         return (OnDevice(pages, layout._devices) if layout._has_device else Staged(pages),
                 [layout._label] * len(pages.numbers))
     ndarray = getattr(sys.modules.get("numpy"), "ndarray", None)
+    iterator = iter(pages)
     # Any other iterable may fill one buffer again for each page.
-    must_copy = is_write and not (type(pages) in (list, tuple, ndarray, InPlace)
+    must_copy = is_write and not (is_passive(iterator) or type(pages) in (ndarray, InPlace)
                                   or _buffers.is_tensor(pages))
     parts: list[Sequence[Any]] = []
     labels = []
-    for page in pages:
+    for page in iterator:
         parts.append(list(page) if isinstance(page, (list, tuple)) else [page])
         labels.append(_dtypes.label_of(parts[-1]))
         if must_copy:
