@@ -33,19 +33,21 @@ def _describe(files: Files, folder: str,
     versions: list[Version] = []
     tensors: dict[str, Stored] = {}
     for file_name in sorted(set(index.values()) or _weights_among(listed, folder)):
+        path = f"{folder}/{file_name}"
         try:
-            versions.append(files.need(f"{folder}/{file_name}"))
+            versions.append(files.need(path))
         except FileNotFoundError:
-            raise FileNotFoundError(f"the store has no file {folder}/{file_name}: check the "
-                                    "folder's name, or put it with `objctl put`") from None
+            raise FileNotFoundError(f"the store has no file {path!r}: check the folder's name, "
+                                    "or put it with `objctl put`") from None
         for name, stored in _read_header(files, versions[-1]).items():
             if index.get(name, file_name) != file_name:
                 continue
             if tensors.setdefault(name, stored) is not stored:
-                raise ValueError(f"{name} is in {folder}/{file_name} and in another file: remove "
-                                 f"one of them, or add {_INDEX}")
+                raise ValueError(f"{name!r} is in {path!r} and in another file: remove one of "
+                                 f"them, or add {_INDEX}")
     if missing := min(index.keys() - tensors.keys(), default=None):
-        raise ValueError(f"{folder}/{index[missing]} lacks {missing}, although {_INDEX} names it: "
+        path = f"{folder}/{index[missing]}"
+        raise ValueError(f"{path!r} lacks {missing!r}, although {_INDEX} names it: "
                          "put the folder again")
     return versions, tensors
 
@@ -58,7 +60,7 @@ def _read_index(files: Files, name: str) -> dict[str, str]:
     try:
         return {tensor: str(file) for tensor, file in json.loads(text)["weight_map"].items()}
     except _MALFORMED as error:
-        raise ValueError(f"{name} has no valid weight_map ({error!r}): put it again") from None
+        raise ValueError(f"{name!r} has no valid weight_map ({error!r}): put it again") from None
 
 
 def _weights_among(listed: Iterable[str], folder: str) -> set[str]:
@@ -84,11 +86,11 @@ def _read_header(files: Files, file: Version) -> dict[str, Stored]:
             begin, end = (start + int(offset) for offset in each["data_offsets"])
             if (min(shape, default=0) < 0 or not start <= begin <= end <= file.size
                     or end - begin != math.prod(shape) * dtype.itemsize):
-                raise ValueError(f"the bytes of {name} do not fit its shape or the file")
+                raise ValueError(f"the bytes of {name!r} do not fit its shape or the file")
             shards = [Shard((), _spans(file, begin, end))] if begin < end else []
             tensors[name] = Stored(shape, dtype, shards)
     except (*_MALFORMED, IndexError) as error:
-        raise ValueError(f"{file.name} is not a whole safetensors file ({error}): check its "
+        raise ValueError(f"{file.name!r} is not a whole safetensors file ({error}): check its "
                          "source, and put it again") from None
     return tensors
 

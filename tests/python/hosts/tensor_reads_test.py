@@ -159,14 +159,15 @@ WHOLE = safetensors.torch.save(MIXED)
 
 
 @pytest.mark.parametrize("contents, message", [
-    ({}, "no file m/model.safetensors"),
-    ({FIRST: WHOLE}, f"no file m/{SECOND}"),
+    ({}, "no file 'm/model.safetensors'"),
+    ({FIRST: WHOLE}, f"no file 'm/{SECOND}'"),
     ({FIRST: WHOLE, SECOND: WHOLE}, "in another file"),
-    ({"a.safetensors": WHOLE[:-1]}, "m/a.safetensors is not a whole"),
-    ({"a.safetensors": b"a pointer of Git LFS"}, "m/a.safetensors is not a whole"),
+    ({"a.safetensors": WHOLE[:-1]}, "'m/a.safetensors' is not a whole"),
+    ({"a.safetensors": b"a pointer of Git LFS"}, "'m/a.safetensors' is not a whole"),
     ({"a.safetensors": WHOLE.replace(b"F32", b"X32")}, "unsupported dtype X32"),
     ({INDEX: b"[]"}, "no valid weight_map"),
-    ({INDEX: b'{"weight_map": {"other": "a"}}', "a": WHOLE}, "m/a lacks other")])
+    ({INDEX: b'{"weight_map": {"other": "a"}}', "a": WHOLE}, "'m/a' lacks 'other'"),
+    ({INDEX: br'{"weight_map": {"two\nlines": "a"}}', "a": WHOLE}, r"lacks 'two\\nlines'")])
 def test_a_broken_folder_is_named(nodes, contents, message):
     for name, data in contents.items():
         Files(nodes[0]).write(f"m/{name}", data)
