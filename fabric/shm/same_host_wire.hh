@@ -41,7 +41,7 @@ struct HostMark {
 
 namespace obj::same_host {
 
-inline constexpr Protocol kProtocol{.oldest = 3, .newest = 3, .features = 0};
+inline constexpr Protocol kSameHostProtocol{.oldest = 3, .newest = 3, .features = 0};
 inline constexpr size_t kPacketBytesMax = 1024;
 using Key = std::array<uint8_t, 16>;      // drawn for one connection, good once
 using SocketName = std::array<char, 32>;  // in the abstract namespace, all of it significant
@@ -82,14 +82,14 @@ struct Reading {
 using Message = std::variant<Ask, Answer, Claim, Grant, Reading>;
 
 inline std::vector<std::byte> encode(const Message& message) {
-  return encode_with_protocol(kProtocol, message);
+  return encode_with_protocol(kSameHostProtocol, message);
 }
 
 // The message whose turn it is. kNotFound: the bytes have only messages of a later release.
 // kVersion: the sender has no version in common with us. kInvalid: anything else.
 template <class Expected>
 Result<Expected> decode(std::span<const std::byte> bytes) {
-  OBJ_TRY(const auto received, decode_with_protocol<Message>(kProtocol, bytes));
+  OBJ_TRY(const auto received, decode_with_protocol<Message>(kSameHostProtocol, bytes));
   if (received.messages.empty()) {
     return std::unexpected(Error{ErrorCode::kNotFound, 0, "same host: an unknown message"});
   }
