@@ -87,8 +87,6 @@ systemd_packages=(debootstrap systemd-container)
 containers_packages=(debootstrap podman runc)
 # To build the Python wheel with pip, and to install it.
 wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
-# To build earlier commits, for the tiers compat and upgrade.
-history_packages=(libspdlog-dev libsystemd-dev)
 # To build for 64-bit Arm, and to run what was built.
 aarch64_packages=(g++-aarch64-linux-gnu qemu-user)
 

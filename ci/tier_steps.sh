@@ -77,44 +77,11 @@ build_suites() {
   python3 ci/steps/programs_of.py "$@" | xargs --no-run-if-empty ninja -C "$1" -j "$jobs"
 }
 
-# is_chosen_release RELEASE: OBJ_RELEASES may limit a tier to some, as in "0.3 0.4".
-is_chosen_release() { [[ " ${OBJ_RELEASES:-$1} " == *" $1 "* ]]; }
-
-# unpack_commit COMMIT: sets `old` to a folder whose source/ is that commit. The tier skips without it.
-# OBJ_OLD_COMMITS may name a folder of such folders, with COMMIT/source and a finished COMMIT/build.
-unpack_commit() {
-  old=${OBJ_OLD_COMMITS:-$PWD/build/old}/$1
-  if [ -e "$old/source" ]; then return 0; fi
-  if [ -n "${OBJ_OLD_COMMITS:-}" ]; then
-    echo "$old/source is missing: add it, or unset OBJ_OLD_COMMITS"
-    exit 1
-  fi
-  if ! git -c 'safe.directory=*' cat-file -e "$1^{commit}" 2> /dev/null; then
-    echo "this clone lacks commit $1; get it with: git fetch --unshallow"
-    exit 77
-  fi
-  mkdir -p "$old/unpacking"
-  git -c 'safe.directory=*' archive "$1" | tar -x -C "$old/unpacking"
-  mv "$old/unpacking" "$old/source"
-}
-
-# build_product DIR: the daemons, objctl, libobj with its plug-in, and the Python package, as far as DIR has them.
+# build_product DIR: the daemons, objctl, libobj with its plug-in, and the Python package.
 build_product() {
   ninja -C "$1" build.ninja  # brings the list of targets up to date
   ninja -C "$1" -t targets all | sed -n 's,^\(python/objd/[^/:]*\|python/objd/[^:]*\.py\|client/libobj-verbs.so\):.*,\1,p' \
     | xargs ninja -C "$1" -j "$jobs" tools/objd/objd tools/objdir/objdir tools/objctl/objctl
-}
-
-# build_commit COMMIT OPTION...: unpacks it, and builds its product in $old/build, not optimised.
-build_commit() {
-  unpack_commit "$1"
-  shift
-  if [ -n "${OBJ_OLD_COMMITS:-}" ]; then return 0; fi
-  if [ ! -e "$old/build/build.ninja" ]; then
-    meson setup "$old/build" "$old/source" -Ddebug=false -Doptimization=0 -Dtests=false \
-      -Dbenchmarks=false -Dman=false "$@"
-  fi
-  build_product "$old/build"
 }
 
 # build_today: sets `today` to a build of this tree's product. OBJ_TODAYS_BUILD may name a finished one.

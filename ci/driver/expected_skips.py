@@ -88,12 +88,6 @@ def room_for_large_file():
     return available_kib >= 4 << 20 and disk_bytes >= 3 << 30
 
 
-def has_first_release():
-    """As unpack_commit() of ci/tier_steps.sh asks for it."""
-    return subprocess.run(["git", "-c", "safe.directory=*", "cat-file", "-e", "d31113ae^{commit}"],
-                          check=False, capture_output=True).returncode == 0
-
-
 def is_tested_system():
     """The rules are known only for these. Elsewhere, whatever cannot run may skip."""
     try:
@@ -118,7 +112,6 @@ CONDITIONS = {
     "no-tun": lambda: not os.access("/dev/net/tun", os.W_OK),
     "no-drives": lambda: not may_make_drives(),
     "no-micromamba": lambda: shutil.which("micromamba") is None,
-    "no-history": lambda: not has_first_release(),
     "no-uml": lambda: not (os.path.exists("/usr/src/linux-source-6.1.tar.xz")
                            or os.environ.get("OBJ_RXE_UML_KERNEL")),
     "no-rdma": lambda: not rdma_device_up(),
