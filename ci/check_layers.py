@@ -77,6 +77,7 @@ MAY_INCLUDE = {
     "tools/child_process.hh": TOOLS,
     "tools/child_process.cc": TOOLS,
     "tools/program_start.cc": TOOLS,
+    "tools/secret_file.cc": TOOLS,
     "tools/objctl": TOOLS,
     "tools/objctl/term": ["base", "tools/objctl/io/descriptor.hh", "tools/objctl/io/failure.hh"],
     "tools/objctl/pages": ["base", "tools/objctl/io", "tools/objctl/term"],
@@ -87,7 +88,8 @@ MAY_INCLUDE = {
                                              "store/host/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node", "directory/etcd/etcd_options.hh", "fabric/port_rules.hh",
-                     "fabric/subnet.hh", "fabric/verbs/port_settings.hh", "tools/program_start.hh"],
+                     "fabric/subnet.hh", "fabric/verbs/port_settings.hh", "tools/program_start.hh",
+                     "tools/secret_file.hh"],
     "tools/objd": ["base", "node", "fabric/listen_address.hh",
                    "tools/daemon", "tools/program_start.hh", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "directory/host", "tools/daemon",

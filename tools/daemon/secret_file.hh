@@ -1,21 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/daemon/secret_file.hh -- the cluster's shared secret, from a file that only its owner
-// reads.
+// tools/daemon/secret_file.hh -- the settings that name files with the cluster's secret.
 #pragma once
 
-#include <expected>
 #include <string>
 #include <utility>
 
 #include "tools/daemon/setting.hh"
+#include "tools/secret_file.hh"
 
 namespace obj {
-
-// The file's content without the line end. On failure: a sentence with cause and mend. It must not
-// be empty or blank, nor readable by everybody, nor longer than kSecretBytesMax.
-std::expected<std::string, std::string> read_secret_file(const std::string& path);
-
-inline constexpr size_t kSecretBytesMax = 4096;
 
 // `target`: a member of Secrets. An empty path leaves it as it is.
 template <class Secret>

@@ -2,7 +2,7 @@
 // Goal: whoever has no secret yet, or one that everybody reads, is told the line that mends it.
 // Method: the lines are run as they stand, by the daemon's user and, where the test may, by root
 // for a daemon of another.
-#include "tools/daemon/secret_file.hh"
+#include "tools/secret_file.hh"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/daemon/secret_file.hh"
+#include "tools/secret_file.hh"
 
 #include <fcntl.h>
 #include <pwd.h>
