@@ -78,6 +78,7 @@ MAY_INCLUDE = {
     "tools/child_process.cc": TOOLS,
     "tools/program_start.cc": TOOLS,
     "tools/secret_file.cc": TOOLS,
+    "tools/user_folders.hh": ["base"],
     "tools/objctl": TOOLS,
     "tools/objctl/term": ["base", "tools/objctl/io/descriptor.hh", "tools/objctl/io/failure.hh"],
     "tools/objctl/pages": ["base", "tools/objctl/io", "tools/objctl/term"],
@@ -89,7 +90,7 @@ MAY_INCLUDE = {
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node", "directory/etcd/etcd_options.hh", "fabric/port_rules.hh",
                      "fabric/subnet.hh", "fabric/verbs/port_settings.hh", "tools/program_start.hh",
-                     "tools/secret_file.hh"],
+                     "tools/secret_file.hh", "tools/user_folders.hh"],
     "tools/objd": ["base", "node", "fabric/listen_address.hh",
                    "tools/daemon", "tools/program_start.hh", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "directory/host", "tools/daemon",

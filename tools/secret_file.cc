@@ -7,12 +7,17 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
 
+#include "base/object_id.hh"
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
 #include "base/parse.hh"
 #include "base/secrets.hh"
+#include "base/shell_word.hh"
+#include "tools/user_folders.hh"
 
 namespace obj {
 namespace {
@@ -24,7 +29,8 @@ std::string our_name() {
 }
 
 std::unexpected<std::string> not_ours_alone(const std::string& what, const std::string& path) {
-  return std::unexpected(what + "; chown " + our_name() + " " + path + " && chmod 600 " + path);
+  const std::string file = shell_word(path);
+  return std::unexpected(what + "; chown " + our_name() + " " + file + " && chmod 600 " + file);
 }
 
 std::unexpected<std::string> cannot_be_read(const std::string& path) {
@@ -46,7 +52,36 @@ std::unexpected<std::string> not_made_yet(const std::string& what, const std::st
   return std::unexpected(what +
                          "; make it on one node and copy it to the others: head -c 32 /dev/urandom "
                          "| base64 | install -D -m 600 -o " +
-                         our_name() + " /dev/stdin " + path);
+                         our_name() + " /dev/stdin " + shell_word(path));
+}
+
+// The file gets its name only when it is whole, and link() replaces no other, also over NFS.
+// Returns 0 or an errno.
+int make_secret(const std::filesystem::path& path) {
+  if (const int problem = make_private_folders(path.parent_path())) return problem;
+  std::string draft = path.string() + ".XXXXXX";
+  const UniqueFd file(::mkostemp(draft.data(), O_CLOEXEC));
+  if (file.get() < 0) return errno;
+  const std::string line = to_hex(random_object_id()) + to_hex(random_object_id()) + '\n';
+  errno = ENOSPC;  // a short write sets none
+  const bool is_made = ::write(file.get(), line.data(), line.size()) == std::ssize(line) &&
+                       ::fsync(file.get()) == 0 && ::link(draft.c_str(), path.c_str()) == 0;
+  const int problem = is_made || errno == EEXIST ? 0 : errno;
+  ::unlink(draft.c_str());
+  sync_folder(path.parent_path());
+  return problem;
+}
+
+// The folders above need no check: whoever replaces this one there then owns it.
+std::expected<void, std::string> check_secret_folder(const std::string& folder) {
+  struct stat about{};
+  if (::stat(folder.c_str(), &about) != 0) return {};
+  if (about.st_uid != 0 && about.st_uid != ::geteuid()) {
+    return std::unexpected("lies in a folder of user " + std::to_string(about.st_uid) +
+                           ", who can replace it; set XDG_CONFIG_HOME to a folder of your own");
+  }
+  if ((about.st_mode & (S_IWGRP | S_IWOTH)) == 0) return {};
+  return std::unexpected("can be replaced by other users; chmod go-w " + shell_word(folder));
 }
 
 }  // namespace
@@ -71,6 +106,31 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
     return std::unexpected("is an empty pipe");
   if (trimmed(secret).empty()) return not_made_yet("is empty", path);
   if (secret.size() > kSecretBytesMax) return std::unexpected("is longer than 4096 bytes");
+  return secret;
+}
+
+std::string default_secret_path() {
+  std::string folder = folder_in_variable("XDG_CONFIG_HOME");
+  if (folder.empty()) folder = ::geteuid() == 0 ? "/etc" : home_folder() + "/.config";
+  return std::filesystem::path(folder) / "objd/secret";
+}
+
+std::expected<std::string, std::string> read_or_make_secret(const std::string& path) {
+  const std::string folder = std::filesystem::path(path).parent_path();
+  if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
+  if (const int problem = ::access(path.c_str(), F_OK) == 0 ? 0 : make_secret(path)) {
+    return std::unexpected("cannot be made: " + std::string(std::strerror(problem)) +
+                           "; set XDG_CONFIG_HOME to a folder in which this user can write");
+  }
+  // Another user may have made the folder first.
+  if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
+  struct stat about{};
+  if (::stat(path.c_str(), &about) == 0 && S_ISREG(about.st_mode) &&
+      (about.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    return not_ours_alone("is open to other users", path);
+  }
+  OBJ_TRY(std::string secret, read_secret_file(path));
+  if (secret.size() < kSecretBytesMin) return not_made_yet("is shorter than 16 bytes", path);
   return secret;
 }
 
