@@ -97,10 +97,9 @@ void SameHostReads::on_message(PeerId peer, std::span<const std::byte> message) 
 
 void SameHostReads::on_ask(PeerId peer, std::span<const std::byte> message) {
   const auto ask = same_host::decode<Ask>(message);
-  if (!ask && ask.error().code == ErrorCode::kNotFound) return;
-  if (!ask && ask.error().code != ErrorCode::kVersion) return parts_.messages.hang_up(peer);
+  if (!ask) return parts_.messages.hang_up(peer);
   Answer answer;
-  if (!ask || !is_open_) {
+  if (!is_open_) {
     answer.verdict = Verdict::kOff;
   } else if (ask->host == host_) {
     answer.verdict = Verdict::kHere;
@@ -113,9 +112,6 @@ void SameHostReads::on_ask(PeerId peer, std::span<const std::byte> message) {
 
 void SameHostReads::on_answer(Neighbour& neighbour, std::span<const std::byte> message) {
   const auto answer = same_host::decode<Answer>(message);
-  if (!answer && answer.error().code == ErrorCode::kNotFound) return;
-  if (!answer && answer.error().code == ErrorCode::kVersion)
-    return give_up(neighbour, answer.error());
   if (!answer || neighbour.state_ != Neighbour::State::kAsking) {
     return retry_later(neighbour, kNonsense);
   }

@@ -18,8 +18,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/fields.hh"
 #include "base/os/packet.hh"
-#include "base/protocol.hh"
 #include "base/result.hh"
 
 namespace obj {
@@ -41,7 +41,6 @@ struct HostMark {
 
 namespace obj::same_host {
 
-inline constexpr Protocol kSameHostProtocol{.oldest = 3, .newest = 3, .features = 0};
 inline constexpr size_t kPacketBytesMax = 1024;
 using Key = std::array<uint8_t, 16>;      // drawn for one connection, good once
 using SocketName = std::array<char, 32>;  // in the abstract namespace, all of it significant
@@ -82,33 +81,29 @@ struct Reading {
 using Message = std::variant<Ask, Answer, Claim, Grant, Reading>;
 
 inline std::vector<std::byte> encode(const Message& message) {
-  return encode_with_protocol(kSameHostProtocol, message);
+  const ByteWriter out = encode_message(message);
+  return {out.bytes().begin(), out.bytes().end()};
 }
 
-// The message whose turn it is. kNotFound: the bytes have only messages of a later release.
-// kVersion: the sender has no version in common with us. kInvalid: anything else.
+// The message whose turn it is. kInvalid: the bytes are anything else.
 template <class Expected>
 Result<Expected> decode(std::span<const std::byte> bytes) {
-  OBJ_TRY(const auto received, decode_with_protocol<Message>(kSameHostProtocol, bytes));
-  if (received.messages.empty()) {
-    return std::unexpected(Error{ErrorCode::kNotFound, 0, "same host: an unknown message"});
+  const auto batch = decode_batch<Message>(bytes);
+  if (!batch || batch->size() != 1) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "same host: a malformed message"});
   }
-  if (const auto* const message = std::get_if<Expected>(&received.messages.front()))
-    return *message;
+  if (const auto* const message = std::get_if<Expected>(&batch->front())) return *message;
   return std::unexpected(Error{ErrorCode::kInvalid, 0, "same host: a message out of turn"});
 }
 
-// The same for the next packet of a socket, with its descriptors. kTimeout: there is none yet, or
-// it was of a later release.
+// The same for the next packet of a socket, with its descriptors. kTimeout: there is none yet.
 template <class Expected>
 Result<std::pair<Expected, std::vector<UniqueFd>>> receive(int socket) {
   std::array<std::byte, kPacketBytesMax> bytes;
   OBJ_TRY(Packet packet, receive_packet(socket, bytes.data(), bytes.size(), 0));
   if (packet.is_cut) return std::unexpected(Error{ErrorCode::kInvalid, 0, "same host: too long"});
-  const auto message = decode<Expected>(std::span(bytes).first(packet.size_bytes));
-  if (message) return std::pair(*message, std::move(packet.fds));
-  const bool is_unknown = message.error().code == ErrorCode::kNotFound;
-  return std::unexpected(is_unknown ? Error{ErrorCode::kTimeout} : message.error());
+  OBJ_TRY(const Expected message, decode<Expected>(std::span(bytes).first(packet.size_bytes)));
+  return std::pair(message, std::move(packet.fds));
 }
 
 }  // namespace obj::same_host

@@ -59,11 +59,14 @@ std::vector<std::byte> encode(ExchangeMessage message) {
     std::ranges::replace_if(
         refusal->reason, [](char letter) { return !is_printable(letter); }, '?');
   }
-  return encode_with_protocol(kExchangeProtocol, message);
+  const ByteWriter out = encode_message(message);
+  return {out.bytes().begin(), out.bytes().end()};
 }
 
-Result<Received<ExchangeMessage>> decode_exchange(std::span<const std::byte> bytes) {
-  return decode_with_protocol<ExchangeMessage>(kExchangeProtocol, bytes);
+std::optional<ExchangeMessage> decode_exchange(std::span<const std::byte> bytes) {
+  auto batch = decode_batch<ExchangeMessage>(bytes);
+  if (!batch || batch->size() != 1) return std::nullopt;
+  return std::move(batch->front());
 }
 
 uint32_t rail_id(std::string_view name) {

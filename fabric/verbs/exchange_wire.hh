@@ -16,7 +16,7 @@
 #include <variant>
 #include <vector>
 
-#include "base/protocol.hh"
+#include "base/fields.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/record_source.hh"
 #include "fabric/verbs/device/adapter.hh"
@@ -24,10 +24,7 @@
 
 namespace obj::verbs {
 
-inline constexpr Protocol kExchangeProtocol{.oldest = 4, .newest = 4, .features = 0};
-inline constexpr uint8_t kLanesMax = 31;  // queue pairs from one reader to one owner
-// An owner before release 0.5 takes an offer of any further lane for malformed.
-inline constexpr uint8_t kLanesOfEveryOwner = 17;
+inline constexpr uint8_t kLanesMax = 31;     // queue pairs from one reader to one owner
 inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
 inline constexpr size_t kLoansMax = 512;  // of one reader at one owner; they fit one message
@@ -76,11 +73,8 @@ struct Answer {
   TableShape table;
   std::vector<AnsweredLane> lanes;
   std::vector<NodeMemory> memories;
-  uint8_t lanes_max = kLanesOfEveryOwner;  // that the owner takes from one reader
 
-  static auto fields(auto& m) {
-    return std::tie(m.number, m.table, m.lanes, m.memories, m.lanes_max);
-  }
+  static auto fields(auto& m) { return std::tie(m.number, m.table, m.lanes, m.memories); }
   bool is_valid() const;
   friend bool operator==(const Answer&, const Answer&) = default;
 };
@@ -177,8 +171,8 @@ using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading, Recall, Bo
 // printable is cut or replaced.
 std::vector<std::byte> encode(ExchangeMessage message);
 
-// kVersion: the sender has no version in common with us. kInvalid: the bytes are malformed.
-Result<Received<ExchangeMessage>> decode_exchange(std::span<const std::byte> bytes);
+// Nothing: the bytes are not one well-formed message.
+std::optional<ExchangeMessage> decode_exchange(std::span<const std::byte> bytes);
 
 // Stands for the name of a port, such as "mlx5_3:1", on the wire.
 uint32_t rail_id(std::string_view name);

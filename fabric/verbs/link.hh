@@ -90,7 +90,6 @@ struct Link {
   uint64_t seen_used_ns = 0;  // by Links::has_work()
 
   uint32_t offer_number = 0;  // of the last one
-  uint8_t lanes_max = 0;      // that the owner is known to take
   std::vector<std::unique_ptr<Lane>> lanes{};
   Lane* small_lane = nullptr;            // the one of `lanes` that is kept free of large reads
   size_t operations = 0;                 // of its posters, not complete

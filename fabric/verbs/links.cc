@@ -91,18 +91,13 @@ Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& 
     const size_t more = std::min<size_t>(options.lanes - 1, (kMemoriesMax - rails.size()) / 2);
     spare_lanes.insert(spare_lanes.end(), more, uint8_t{spare_lanes.front()});
   }
-  size_t lanes = 0;
-  const auto add_regular_until = [&](size_t size) {
-    for (; lanes < options.lanes * regular.size() && rail_of_lane_.size() < size; lanes++) {
-      rail_of_lane_.push_back(regular[lanes % regular.size()]);
-    }
-  };
-  // The lanes that every owner takes cover all rails.
-  add_regular_until(kLanesOfEveryOwner - 1 - spare_lanes.size());
-  small_lane_ = lanes;
+  small_lane_ =
+      std::min<size_t>(options.lanes * regular.size(), kLanesMax - 1 - spare_lanes.size());
+  for (size_t lane = 0; lane < small_lane_; lane++) {
+    rail_of_lane_.push_back(regular[lane % regular.size()]);
+  }
   rail_of_lane_.push_back(open != regular.end() ? *open : regular.front());
   rail_of_lane_.insert(rail_of_lane_.end(), spare_lanes.begin(), spare_lanes.end());
-  add_regular_until(kLanesMax);
 }
 
 // ---- who is read from ---------------------------------------------------------------------------
@@ -216,7 +211,6 @@ void Links::on_peer_up(PeerId peer) {
   link->state = Link::State::kUp;
   link->deadline_ns = kForeverNs;
   link->used_ns = now_ns_;
-  link->lanes_max = kLanesOfEveryOwner;
   for (const auto& lane : link->lanes) lane->state.start_over();
   settle(*link);
 }
@@ -288,7 +282,6 @@ void Links::create_queue(Lane& lane) {
     lane.tried = why;
     lane.state.on_failed(now_ns_, jitter_);
   };
-  if (lane.index >= lane.link.lanes_max) return fail("");
   if (!rail.is_usable()) return fail(rail.name + ": " + rail.obstacle());
   const AdapterFacts& facts = rail.adapter->facts();
   const GidEntry& gid = facts.gids[lane.state.candidate()];
@@ -347,10 +340,6 @@ void Links::on_answer(PeerId peer, const Answer& answer) {
     lane.state.set_owner_ports(static_cast<uint32_t>(answer.memories.size()));
     connect_lane(lane, answered, answer);
   }
-  for (const auto& lane : link->lanes) {
-    if (lane->index >= link->lanes_max && lane->index < answer.lanes_max) lane->state.start_over();
-  }
-  link->lanes_max = std::max(link->lanes_max, answer.lanes_max);
   settle(*link);
 }
 

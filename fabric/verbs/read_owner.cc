@@ -95,11 +95,7 @@ uint32_t ReadOwner::work() {
 size_t ReadOwner::begin_answer(PeerId peer) {
   Reader& reader = readers_.at(peer);
   const Offer& offer = reader.offers.front();
-  Answer answer{.number = offer.number,
-                .table = table_.shape(),
-                .lanes = {},
-                .memories = {},
-                .lanes_max = kLanesMax};
+  Answer answer{.number = offer.number, .table = table_.shape(), .lanes = {}, .memories = {}};
   std::vector<std::optional<uint8_t>> memory_of_rail(rails_.size());
   for (size_t i = 0; i < rails_.size(); i++) {
     if (!rails_[i].is_usable()) continue;

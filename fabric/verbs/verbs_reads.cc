@@ -206,10 +206,7 @@ void VerbsReads::on_peer_down(PeerId peer, const Error& why) {
 
 void VerbsReads::on_message(PeerId peer, std::span<const std::byte> message) {
   const auto decoded = verbs::decode_exchange(message);
-  if (!decoded) {
-    return decoded.error().code == ErrorCode::kVersion ? on_other_version(peer) : on_garbage(peer);
-  }
-  for (const verbs::ExchangeMessage& each : decoded->messages) on_exchange(peer, each);
+  decoded ? on_exchange(peer, *decoded) : on_garbage(peer);
 }
 
 void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message) {
@@ -241,17 +238,6 @@ void VerbsReads::on_reading(const verbs::Reading& reading) {
   for (const LeasedCopy& copy : reading.copies) source_->lease(copy.slot, copy.generation);
 }
 
-// Politely to a reader; an owner of another version has refused us already.
-void VerbsReads::on_other_version(PeerId peer) {
-  if (reader_->links().knows(peer)) {
-    return reader_->links().on_garbage(
-        peer, {ErrorCode::kVersion, 0, "verbs: the owner speaks another version of the exchange"});
-  }
-  const auto said = messages_.send(
-      peer, verbs::encode(verbs::Refusal{0, "another version of the verbs exchange"}));
-  if (!said) messages_.hang_up(peer);
-}
-
 void VerbsReads::on_garbage(PeerId peer) {
   log::warn("verbs_garbage", {{"peer", peer}});
   if (reader_->links().knows(peer)) {
@@ -275,13 +261,10 @@ void VerbsReads::on_rail_up(uint8_t rail, bool is_new) {
 
 void VerbsRefusal::on_message(PeerId peer, std::span<const std::byte> message) {
   const auto decoded = verbs::decode_exchange(message);
-  if (!decoded) return messages_.hang_up(peer);
-  for (const verbs::ExchangeMessage& each : decoded->messages) {
-    const auto* const offer = std::get_if<verbs::Offer>(&each);
-    if (offer == nullptr ||
-        !messages_.send(peer, verbs::encode(verbs::Refusal{offer->number, reason_}))) {
-      return messages_.hang_up(peer);
-    }
+  const auto* const offer = decoded ? std::get_if<verbs::Offer>(&*decoded) : nullptr;
+  if (offer == nullptr ||
+      !messages_.send(peer, verbs::encode(verbs::Refusal{offer->number, reason_}))) {
+    messages_.hang_up(peer);
   }
 }
 

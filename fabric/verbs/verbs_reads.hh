@@ -140,7 +140,6 @@ class VerbsReads final : public EventSource, public MessageHandler {
 
   void on_exchange(PeerId peer, const verbs::ExchangeMessage& message);
   void on_reading(const verbs::Reading& reading);
-  void on_other_version(PeerId peer);
   void on_garbage(PeerId peer);
   void on_rail_down(uint8_t rail, const Error& why);
   void on_rail_up(uint8_t rail, bool is_new);

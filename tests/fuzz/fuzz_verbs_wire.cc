@@ -12,10 +12,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   using namespace obj::verbs;
   const auto bytes = std::as_bytes(std::span(data, size_bytes));
   const auto decoded = decode_exchange(bytes);
-  if (!decoded) return 0;
-  for (const ExchangeMessage& message : decoded->messages) {
-    const auto again = decode_exchange(encode(message));
-    if (!again || again->messages.at(0) != message) std::abort();
-  }
+  if (decoded && decode_exchange(encode(*decoded)) != decoded) std::abort();
   return 0;
 }

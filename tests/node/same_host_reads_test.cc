@@ -400,22 +400,6 @@ TEST_F(SameHostReadsTest, another_host_is_told_nothing) {
   EXPECT_EQ(answer->socket_name, same_host::SocketName{});
 }
 
-TEST_F(SameHostReadsTest, a_later_release_is_served_only_if_it_still_has_our_version) {
-  for (const uint16_t oldest : {same_host::kProtocol.newest, uint16_t{98}}) {
-    start();
-    reader_->reads.connect(kOwner, "owner:1");
-    owner_->wire.events.clear();
-    reader_->turn(1);
-    ASSERT_FALSE(owner_->wire.events.empty());
-    Bytes& ask = owner_->wire.events.back().message;
-    ask = encode_with_protocol({oldest, 99, UINT64_MAX},
-                               same_host::Message(*same_host::decode<same_host::Ask>(ask)));
-    for (int i = 0; i < 50; i++) turn();
-    EXPECT_EQ(reader_->reads.reaches(kOwner), oldest != 98);
-    EXPECT_EQ(reader_->wire.dials, 1u);
-  }
-}
-
 TEST_F(SameHostReadsTest, whoever_answers_in_the_name_of_another_is_not_believed) {
   start();
   reader_->others_identity = {kOwner.node, kOwner.incarnation + 1};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What one daemon says the other one hears; whatever else comes is refused whole.
+// A change of the golden bytes needs a higher kProtocol.
 #include "fabric/verbs/exchange_wire.hh"
 
 #include <gtest/gtest.h>
@@ -17,8 +18,7 @@ namespace {
 template <class Message>
 std::optional<Message> decoded(const std::vector<std::byte>& bytes) {
   const auto got = decode_exchange(bytes);
-  if (!got || got->messages.size() != 1) return {};
-  const auto* const message = std::get_if<Message>(&got->messages.front());
+  const auto* const message = got ? std::get_if<Message>(&*got) : nullptr;
   return message != nullptr ? std::optional(*message) : std::nullopt;
 }
 
@@ -38,26 +38,17 @@ TEST(ExchangeWire, makes_a_reason_printable_and_short) {
   EXPECT_EQ(refusal->reason.substr(0, 4), "a?bx");
 }
 
-TEST(ExchangeWire, reads_a_later_release_that_still_has_our_version) {
-  const uint16_t ours = kExchangeProtocol.newest;
-  const ExchangeMessage offer = sample_offer();
-  EXPECT_EQ(decoded<Offer>(encode_with_protocol({ours, 99, UINT64_MAX}, offer)), sample_offer());
-  const auto too_new = decode_exchange(encode_with_protocol({98, 99, 0}, offer));
-  ASSERT_FALSE(too_new.has_value());
-  EXPECT_EQ(too_new.error().code, ErrorCode::kVersion);
-}
-
-TEST(ExchangeWire, golden_messages_of_version_4) {
-  EXPECT_EQ(decoded<Recall>(from_hex("0c000400040000000000000000000405000500010001")),
+TEST(ExchangeWire, golden_messages) {
+  EXPECT_EQ(decoded<Recall>(from_hex("0405000500010001")),
             (Recall{.lanes = 0x10005, .is_lost = true}));
   EXPECT_EQ(
-      decoded<Offer>(from_hex("0c00040004000000000000000000005a00030000000200280000200000000000"
+      decoded<Offer>(from_hex("005a00030000000200280000200000000000"
                               "000000000000ffff0a63000102000011000000efcdab00001000001000000000"
                               "00280005200000000000000000000000ffff0a63000102000012000000efcdab"
                               "000010000010efbeadde07")),
       sample_offer());
   EXPECT_EQ(
-      decoded<Answer>(from_hex("0c0004000400000000000000000001b20003000000100001000000e803000000"
+      decoded<Answer>(from_hex("01b20003000000100001000000e803000000"
                                "2000000000000002002500000000200000000000000000000000ffff0a630001"
                                "02000063000000efcdab00001000001025000501002000000000000000000000"
                                "0000000000000001000000000000000000000000000000010048002600000000"

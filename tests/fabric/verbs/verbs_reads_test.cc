@@ -43,10 +43,6 @@ Offer eager_offer(uint32_t number, const Gid& from) {
   return offer;
 }
 
-std::vector<std::byte> of_another_version(const ExchangeMessage& message) {
-  return encode_with_protocol({98, 99, 0}, message);
-}
-
 class VerbsReadsOnFakes : public testing::Test {
  protected:
   VerbsReadsOnFakes() {
@@ -512,7 +508,7 @@ TEST_F(EagerReader, is_told_at_once_of_the_lanes_that_are_connected) {
   wire.silent = {offer.lanes.back().reader.gid};
   ASSERT_TRUE(eager.messages.send(peer, encode(offer)).has_value());
   const auto lanes_of = [&](size_t message) {
-    return std::get<Answer>(decode_exchange(eager.heard[message])->messages.at(0)).lanes.size();
+    return std::get<Answer>(decode_exchange(eager.heard[message]).value()).lanes.size();
   };
   ASSERT_TRUE(run_until([&] { return is_answered(1); }, 5));
   EXPECT_EQ(lanes_of(0), kLanesMax - 1);
@@ -572,25 +568,6 @@ TEST_F(VerbsReadsOnFakes, an_answer_that_nobody_asked_for_moves_no_slot) {
   EXPECT_FALSE(reader.completions.checks.at(TestTable::kSlots).has_value());
 }
 
-TEST_F(VerbsReadsOnFakes, a_reader_of_another_version_is_told_so_and_others_are_served) {
-  RawPeer newer({3, 30});
-  newer.messages.know("owner:1", owner.messages);
-  const auto peer = newer.messages.dial("owner:1");
-  ASSERT_TRUE(newer.messages.send(*peer, of_another_version(Offer{.number = 1, .lanes = {}})));
-  reader.read(1, 0, reader.landing().first(100));
-  ASSERT_TRUE(run_until([&] {
-    newer.messages.deliver();
-    return reader.completions.done() == 1 && !newer.heard.empty();
-  }));
-  EXPECT_TRUE(reader.completions.reads.at(1).has_value());
-  const auto told = decode_exchange(newer.heard.front());
-  ASSERT_TRUE(told.has_value());
-  const auto* const refusal = std::get_if<Refusal>(&told->messages.at(0));
-  ASSERT_NE(refusal, nullptr);
-  EXPECT_NE(refusal->reason.find("version"), std::string::npos);
-  EXPECT_EQ(newer.downs, 0u) << "what was told must be heard before the line is cut";
-}
-
 TEST_F(VerbsReadsOnFakes, a_reader_that_never_offers_is_hung_up_on) {
   RawPeer silent({3, 30});
   silent.messages.know("owner:1", owner.messages);
@@ -642,12 +619,6 @@ class OddOwner : public VerbsReadsOnFakes {
 
   RawPeer odd{kOdd};
 };
-
-TEST_F(OddOwner, of_another_version_is_left_with_the_cause) {
-  odd.answer = of_another_version(Refusal{1, "what we cannot read"});
-  expect_given_up(100);
-  EXPECT_NE(why().find("another version"), std::string::npos) << why();
-}
 
 TEST_F(OddOwner, that_answers_garbage_is_left_with_the_cause) {
   odd.answer = {std::byte{3}, std::byte{0}, std::byte{9}};
