@@ -10,9 +10,6 @@
 
 namespace obj {
 
-// Whether nodes and directories of 0.3 and older may connect, which cannot pass the gate.
-enum class OldPeers : uint8_t { kAuto, kRefuse, kAccept };
-
 struct PortRules {
   // port_range, for the ports that no setting names. If both are 0, the kernel chooses.
   uint16_t first = 0;
@@ -21,7 +18,6 @@ struct PortRules {
   std::vector<uint16_t> named{};
   // allowed_networks. If it is empty, every address may connect.
   std::vector<Subnet> networks{};
-  OldPeers old_peers = OldPeers::kAuto;
 
   [[nodiscard]] bool has_range() const { return first != 0; }
   [[nodiscard]] bool allows(const sockaddr& peer) const {

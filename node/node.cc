@@ -381,9 +381,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
       decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
       mounts_of(config_),
       &memory_->limit(),
-      inheritance != nullptr,
-      std::filesystem::path(journal_outside_storage(config_, std::getenv("STATE_DIRECTORY")))
-          .replace_extension(".closed")};
+      inheritance != nullptr};
   auto cluster = Cluster::start(config_.cluster, incarnation_, core_.parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);

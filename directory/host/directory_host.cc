@@ -110,7 +110,6 @@ std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
     const DirectoryHostOptions& options) {
   UcxFabricOptions network = options.fabric;
   network.peers_max = connections_for(options.directory.nodes_max);
-  network.ports.old_peers = PortClosure::at_start(network.ports.old_peers, options.closure_path);
   auto fabric = open_fabric(network);
   if (!fabric) return std::unexpected(fabric.error());
   check_node_limit(**fabric, options.directory.nodes_max);
@@ -141,9 +140,7 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_pt
       store_(std::move(store)),
       server_(lanes_.transport(Service::kDirectory), with_work_clock(options.directory),
               secret_seed(), epoch_now(), monotonic_ns(), store_.get()),
-      stop_bell_(*reactor_),
-      closure_(fabric_->gate(), options.fabric.ports.old_peers, options.closure_path, *workers_) {
-  if (fabric_->gate().works()) server_.offer_gate([this] { closure_.close(); });
+      stop_bell_(*reactor_) {
   lanes_.attach(Service::kDirectory, server_);
 }
 

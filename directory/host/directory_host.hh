@@ -19,7 +19,6 @@
 #include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"
 #include "fabric/lanes/message_lanes.hh"
-#include "fabric/ucx/gate/port_closure.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "spill/why_away.hh"
 
@@ -34,7 +33,6 @@ struct DirectoryHostOptions {
   EtcdOptions etcd;
   std::vector<std::string> decision_paths;
   WhyAway why_away = never_away;  // of their folders
-  std::string closure_path;       // see PortClosure
 };
 
 // Threads: start(), run() and the destructor on one, as UCX demands; request_stop() from any.
@@ -79,7 +77,6 @@ class DirectoryHost {
   std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
   StopBell stop_bell_;
-  PortClosure closure_;
   uint64_t asked_ns_ = 0;
   std::atomic<bool> has_members_ = false;
   std::atomic<uint64_t> member_stopped_ns_ = 0;  // kForeverNs: one is stopping now

@@ -553,15 +553,13 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, gate_works, bypassed_tunnel, outdated_secrets, refused_connections, unproved_bytes, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, gap_count, gaps, losses
+*cluster*: node, address, bypassed_tunnel, outdated_secrets, refused_connections, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, gap_count, gaps, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
-	address_guarded says whether UCX's ports admit only peers that prove the secret; see *old_peers* in *objd.conf*(5).
-	gate_works is false if this UCX bypasses that check. bypassed_tunnel names the interface of *listen* if it is a tunnel
+	bypassed_tunnel names the interface of *listen* if it is a tunnel
 	that RDMA goes around. outdated_secrets lists the keys, of *secret_file* and *accepted_secret_file*, whose files no
 	longer hold the secret in use.
-	refused_connections counts the connections that those ports have refused, and unproved_bytes what UCX has received
-	without a proof, as from peers of release 0.3. Their metrics are objd_cluster_refused_connections_total and
-	objd_cluster_unproved_bytes_total. transport is
+	refused_connections counts the connections to UCX's ports that did not prove the secret. Its metric is
+	objd_cluster_refused_connections_total. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
 
 	directory is the address that other nodes must use as their directory, and directory_embedded says

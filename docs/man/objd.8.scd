@@ -53,7 +53,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
 *--tombstone-retention-s*, *--unconfirmed-objects*,
-*--port-range*, *--allowed-networks*, *--old-peers*, *--secret-file*, *--accepted-secret-file*,
+*--port-range*, *--allowed-networks*, *--secret-file*, *--accepted-secret-file*,
 *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-messages*, *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
@@ -164,7 +164,7 @@ event's next line, or else a line *lines_left_out*, counts the others. Debug lin
 A reader that stalls does not stop objd. Up to 1 MiB of lines wait for it; further ones are dropped, errors last, and
 counted in *lines_dropped*. An exit or a restart waits up to 1 s for the reader.
 
-These events concern the ports; see *old_peers* and *allowed_networks* in *objd.conf*(5).
+These events concern the ports; see *secret_file* and *allowed_networks* in *objd.conf*(5).
 
 *dial_off_route*
 	A dial from the address of *listen* got no answer, and the route to that peer leaves from another address. The peer
@@ -173,18 +173,8 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 *peer_refused*, *dial_refused*
 	objd has refused a peer, or a peer has refused objd. The line names the address and the setting.
 
-*old_peer_refused*
-	A peer seems to run release 0.3 or older, or has logged *port_unguarded*, and the ports are closed to those.
-
 *stranger_refused*
 	A connection was silent or sent foreign bytes. This is a debug line.
-
-*ports_closed*, *closure_not_saved*
-	The ports have closed to old peers. The second event says that objd could not record that for its next start.
-
-*port_unguarded*
-	This build of UCX bypasses the check of the secret. With closed ports or *allowed_networks*, objd does not start.
-	Otherwise it reaches only daemons whose ports are open, so all others need *old_peers* = accept.
 
 *rdma_bypasses_tunnel*
 	*listen* is on a tunnel such as WireGuard, but objects may travel by RDMA, outside of it. Set *transport* = ucx.
@@ -252,10 +242,6 @@ These events concern the ports; see *old_peers* and *allowed_networks* in *objd.
 
 objd.journal, objd.decisions
 	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
-
-objd.closed
-	Says that the ports have closed to old peers. It is in *state_directory*, or else in the service's folder. Any other
-	objd uses _SOCKET_.closed.
 
 objd.mount-_NUMBER_
 	The mount point of a spill directory, see *spill_directory* in *objd.conf*(5).

@@ -182,13 +182,6 @@ Lists
 	after accepting it, and logs *peer_refused*. List the addresses of all nodes and directories, and this node's own.
 	Loopback is no exception. The key needs no privilege, and does not limit RDMA. Default: empty, all addresses.
 
-*old_peers* = auto | refuse | accept
-	Whether objd talks to nodes and directories of release 0.3 and older. They cannot prove the secret before UCX reads
-	their bytes, so a stranger who imitates one can crash objd or corrupt its memory. *refuse* closes the ports to them.
-	*auto* closes the ports once all directories are upgraded, and all members have been for *node_loss_timeout_s*; the
-	file _objd.closed_ (see *objd*(8)) keeps them closed at later starts. *accept* keeps them open, and removes that
-	file. Default: auto. New installations of the Debian package and of the chart set refuse.
-
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
 	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
 	of them knows all objects, and gets and plain puts work as long as one is running. Deletes, scopes and

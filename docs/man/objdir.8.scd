@@ -47,10 +47,6 @@ the file, and the file overrides the default.
 *--port-range* _FIRST-LAST_, *--allowed-networks* _SUBNETS_
 	As in *objd.conf*(5). objdir takes one port of the range for UCX's data, and one more if *listen* has port 0.
 
-*--old-peers* auto | refuse | accept
-	Whether nodes of release 0.3 and older may connect, as in *objd.conf*(5). Default auto. The file _objdir.closed_ in
-	the state directory records that the ports have closed to them.
-
 *--secret-file* _FILE_
 	The file with the secret that the cluster's nodes and directories share. It must not be world-readable. By
 	default there is no secret, and any process that reaches the port is admitted. The secret authenticates
@@ -157,7 +153,6 @@ A configuration file, in the syntax of *objd.conf*(5). Nodes set *directory* to 
 ```
 listen = 10.0.0.1:7710
 secret_file = /etc/objd/secret
-old_peers = refuse
 ```
 
 One of three directories, with an etcd that asks for client certificates:

@@ -32,16 +32,12 @@ constexpr Error kSilent{ErrorCode::kDisconnected, 0,
                         "connection: nothing was heard of the peer for too long; it is frozen, "
                         "overloaded, or cut off"};
 constexpr Error kNoAnswer{ErrorCode::kTimeout, 0,
-                          "connect: no answer in time; check the address, the port, and that what "
-                          "listens there is objd"};
+                          "connect: no answer in time; the server is frozen, overloaded or not "
+                          "objd, so check its log, the address and the port"};
 constexpr Error kOffRoute{
     ErrorCode::kTimeout, 0,
     "connect: no answer in time; the peer is down, or has no route back to this node's `listen`; "
     "add one, or listen on the address that `ip route get` names for the peer"};
-
-constexpr const char* kNoGateHere =
-    "connect: the peer is down, or has closed ports: this UCX bypasses objd's check of the secret, "
-    "so only daemons with old_peers = accept let it in";
 
 // Why a connection broke; `greeting`: before its handshake had passed.
 Error error_of_connection(ucs_status_t status, bool greeting) {
@@ -310,8 +306,6 @@ void Connection::on_broken(ucs_status_t status) {
 Error Connection::why_not_up(const Error& otherwise) const {
   const Gate& gate = fabric_.gate();
   if (!is_ours()) return otherwise;
-  if (!gate.works())
-    return otherwise.code == ErrorCode::kLimit ? otherwise : Error{otherwise.code, 0, kNoGateHere};
   if (const auto known = gate.why_dial_failed(dialled_address_)) return *known;
   if (otherwise.code != ErrorCode::kTimeout || gate.has_heard_from(dialled_address_))
     return otherwise;

@@ -33,9 +33,8 @@ constexpr Error kUnusedAddress{ErrorCode::kInvalid, 0,
                                "address` shows on a running interface, outside of 169.254.0.0/16"};
 constexpr Error kBypassed{
     ErrorCode::kVersion, 0,
-    "UCX, whose sockets bypass objd's check of the secret; old_peers = refuse and allowed_networks "
-    "need the shared libraries of a UCX from 1.13 to 1.22; with this UCX, set old_peers = accept "
-    "on all nodes and directories"};
+    "UCX, whose sockets bypass objd's check of the secret; use the shared libraries of a UCX from "
+    "1.13 to 1.22"};
 
 ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
   const uint32_t tick_ms = std::max(options.heartbeat_period_ms / 2, 1u);
@@ -123,6 +122,7 @@ Result<void> UcxFabric::start() {
   gate_ = std::make_unique<ucx::Gate>(ucx::Gate::Terms{options_.secret, options_.ports, routes,
                                                        options_.connect_timeout_ms / 3 * 2,
                                                        plan.uses_all_devices});
+  if (!gate_->works()) return std::unexpected(kBypassed);
   const auto sink = [this](const ucx::ArrivedFrame& frame) { on_frame(frame); };
   OBJ_TRY(worker_, ucx::Worker::create(plan, sink, options_.ports));
   if (!where) return {};
@@ -134,7 +134,7 @@ Result<void> UcxFabric::start() {
 }
 
 Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
-  if (gate_->works() && listen.host() != "0.0.0.0" && !gate_->has_data_port_at(listen)) {
+  if (listen.host() != "0.0.0.0" && !gate_->has_data_port_at(listen)) {
     return std::unexpected(kUnusedAddress);
   }
   gate_->check([this] {
@@ -142,13 +142,7 @@ Result<void> UcxFabric::check_gate(const ucx::SocketAddress& listen) {
     gate_->step();
     worker_->progress();
   });
-  if (gate_->works()) return {};
-  if (options_.ports.old_peers == OldPeers::kRefuse || !options_.ports.networks.empty()) {
-    return std::unexpected(kBypassed);
-  }
-  log::warn("port_unguarded", {{"address", listen_address()},
-                               {"error", kBypassed},
-                               {"note", "bytes of a stranger may end this process"}});
+  if (!gate_->works()) return std::unexpected(kBypassed);
   return {};
 }
 

@@ -359,7 +359,6 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
 
 std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns) {
   RemoteObjects& objects = cluster.objects();
-  const ucx::GateCounts gates = ucx::Gate::counts();
   const SameHostCounts same_host = cluster.same_host();
   const PayloadCounts payload = cluster.payload();
   const Replication& replication = objects.replication;
@@ -367,11 +366,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
   return text_of(
       {{"node", cluster.self().node},
        {"address", cluster.address()},
-       {"address_guarded", cluster.is_guarded()},
-       {"gate_works", cluster.has_gate()},
        {"bypassed_tunnel", text_or_null(cluster.data_plane().bypassed_tunnel())},
-       {"refused_connections", gates.refused},
-       {"unproved_bytes", gates.unproved_bytes},
+       {"refused_connections", ucx::Gate::refused_connections()},
        {"transport", cluster.transport_text()},
        {"downgrades", json_of(cluster.downgrades(), now_ns)},
        {"directory", cluster.directory_address()},

@@ -16,7 +16,6 @@
 #include "fabric/listen_address.hh"
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
-#include "fabric/ucx/gate/port_closure.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/direct_plane.hh"
@@ -37,14 +36,13 @@ std::string sentence(const std::string& what, const Error& error) {
 }
 
 // What the node's own and the directory's network have in common.
-UcxFabricOptions fabric_options(const ClusterConfig& config, const NetworkParts& network) {
+UcxFabricOptions fabric_options(const ClusterConfig& config) {
   UcxFabricOptions options;
   options.secret = config.secret;
   options.heartbeat_period_ms = config.heartbeat_ms;
   options.transport.net_devices = config.net_devices;
   options.transport.transports = config.ucx_transports;
   options.ports = config.ports;
-  options.ports.old_peers = PortClosure::at_start(config.ports.old_peers, network.closure_path);
   return options;
 }
 
@@ -134,7 +132,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                                                     const NetworkParts& network,
                                                                     Reactor& reactor) {
   if (auto trouble = hidden_loopback(config.listen)) return std::unexpected(std::move(*trouble));
-  const UcxFabricOptions common = fabric_options(config, network);
+  const UcxFabricOptions common = fabric_options(config);
   std::unique_ptr<DirectoryThread> directory_thread;
   if (config.runs_directory()) {
     DirectoryHostOptions host;
@@ -182,11 +180,6 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   // The fabric ends a handshake that is silent or too long, and knows why.
   options.directory.link.connect_timeout_ms =
       ucx::kHandshakeMsMax + options.directory.link.reply_timeout_ms;
-  ucx::Gate& gate = (*fabric)->gate();
-  if (gate.works()) options.directory.link.protocol.features |= directory::wire::kFeatureGate;
-  options.directory.on_all_gated = std::bind_front(
-      &PortClosure::close, std::make_shared<PortClosure>(gate, config.ports.old_peers,
-                                                         network.closure_path, parts.workers));
   options.directory.node = {
       .node = self, .address = (*fabric)->listen_address(), .arena_bytes = parts.arena.size()};
   // Who names a transport wants that one.
@@ -250,8 +243,6 @@ void Cluster::flush() { impl_->between_hosts_->flush(); }
 
 SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }
-bool Cluster::is_guarded() const { return impl_->fabric_->gate().is_closed(); }
-bool Cluster::has_gate() const { return impl_->fabric_->gate().works(); }
 const std::string& Cluster::directory_address() const { return impl_->directory_address_; }
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
 bool Cluster::is_directory_needed(uint64_t stop_ns) const {

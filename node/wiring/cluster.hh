@@ -36,7 +36,6 @@ struct NetworkParts {
   WhyAway why_away;                         // of their folders
   MemoryLimit* memory_limit = nullptr;      // of the process, and so of that directory
   bool is_successor = false;                // see DataPlaneParts
-  std::string closure_path{};               // see PortClosure
 };
 
 // Lifetime: all parts and the reactor must outlive it.
@@ -68,8 +67,6 @@ class Cluster : public IoDriver {
   // For people.
   SourceNode self() const;
   const std::string& address() const;                // where other nodes reach this one
-  bool is_guarded() const;                           // whether strangers can do no harm there
-  bool has_gate() const;                             // false: UCX bypasses it
   const std::string& directory_address() const;      // as other nodes name it: one, or a list
   bool has_directory() const;                        // this node runs it, or one of them
   bool is_directory_needed(uint64_t stop_ns) const;  // see DirectoryHost::is_needed()

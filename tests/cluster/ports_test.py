@@ -94,11 +94,10 @@ def check_reads(*daemons):
                 assert here.get(key, DEADLINE) == content(key, size)
 
 
-@pytest.mark.parametrize("old_peers", ["refuse", "accept"])
-def test_no_stray_byte_reaches_ucx(cluster, old_peers):
-    first, second = [cluster.add(old_peers=old_peers) for _ in range(2)]
+def test_no_stray_byte_reaches_ucx(cluster):
+    first, second = [cluster.add() for _ in range(2)]
     assert len(ports_of(first)) == 5
-    texts = [b"", GREETING[:5], *STRAY] + [UCX_REQUEST] * (old_peers == "refuse")
+    texts = [b"", GREETING[:5], *STRAY, UCX_REQUEST]
     before, lines = first.cluster(), []
     for port in ports_of(first):
         for text in texts:
@@ -110,12 +109,10 @@ def test_no_stray_byte_reaches_ucx(cluster, old_peers):
     check_reads(first, second)
     after = first.cluster()
     assert after["refused_connections"] - before["refused_connections"] == 4 * len(texts)
-    assert after["unproved_bytes"] == 0
-    wait_until(lambda: ("old_peers = accept" in first.log()) == (old_peers == "refuse"))
 
 
 def test_a_proof_holds_for_one_secret_connection_and_port(cluster):
-    first, second = [cluster.add(old_peers="refuse") for _ in range(2)]
+    first, second = [cluster.add() for _ in range(2)]
     assert len(gated_ports(first)) == 4
     for port in gated_ports(first):
         with dial(port) as line:
@@ -131,13 +128,12 @@ def test_a_proof_holds_for_one_secret_connection_and_port(cluster):
             assert ask(line, wrong(ask(line, GREETING)) + UCX_DATA)[7] == OTHER_SECRET
             await_hang_up(line)
     check_reads(first, second)
-    assert first.cluster()["unproved_bytes"] == 0
 
 
 @pytest.mark.parametrize("text", [b"", GREETING])
 def test_a_node_joins_through_a_crowd_at_each_port(cluster, text):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    first = cluster.add(old_peers="refuse")
+    first = cluster.add()
     files = f"/proc/{first.process.pid}/fd"
     before = len(os.listdir(files))
     with contextlib.ExitStack() as crowd:
@@ -149,24 +145,20 @@ def test_a_node_joins_through_a_crowd_at_each_port(cluster, text):
         # The node, its directory and the direct port have 256 places each, and the first two
         # may be about to close as many sockets.
         assert len(os.listdir(files)) - before <= 5 * 256 + 8
-        check_reads(first, cluster.add(old_peers="refuse"))
+        check_reads(first, cluster.add())
         wait_until(lambda: len(os.listdir(files)) - before < 100)
-    assert first.cluster()["unproved_bytes"] == 0
 
 
-@pytest.mark.parametrize("old_peers", ["refuse", "auto"])
-def test_a_foreign_server_in_place_of_the_directory_is_named(start, old_peers):
+def test_a_foreign_server_in_place_of_the_directory_is_named(start):
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(DEADLINE)
-        node = start(listen="127.0.0.1:0", directory=f"127.0.0.1:{server.getsockname()[1]}",
-                     old_peers=old_peers)
+        node = start(listen="127.0.0.1:0", directory=f"127.0.0.1:{server.getsockname()[1]}")
         for text in STRAY[:4]:
             line = server.accept()[0]
             with contextlib.suppress(ConnectionError):
                 line.sendall(text)
             await_hang_up(line)
         wait_until(lambda: "the server is not objd" in node.log())
-        assert node.cluster()["unproved_bytes"] == 0
 
 
 def test_allowed_networks_needs_no_capability(cluster):
@@ -179,58 +171,22 @@ def test_allowed_networks_needs_no_capability(cluster):
     check_reads(first, second)
 
 
-def test_ports_close_by_themselves_and_stay_closed_until_accept(cluster):
-    first, second = [cluster.add(node_loss_timeout_s=2) for _ in range(2)]
-    wait_until(lambda: first.log().count("event=ports_closed") == 2)  # its directory's too
-    wait_until(lambda: os.path.exists(second.socket + ".closed"))
-    for port in gated_ports(first):
-        line = dial(port)
-        line.sendall(UCX_REQUEST)
-        await_hang_up(line)
-    check_reads(first, second)
-    first.kill()
-    for old_peers, is_closed in ("auto", True), ("accept", False), ("auto", False):
-        second.configure(old_peers=old_peers)
-        second.restart()
-        assert second.cluster()["address_guarded"] == is_closed
-
-
-def test_a_ucx_that_bypasses_the_gate_is_named_and_refused(cluster, tmp_path):
+def test_no_daemon_starts_with_a_ucx_that_bypasses_the_gate(cluster, tmp_path):
     """The gate does not find libucs under another file name."""
     first = cluster.add()
     with open(f"/proc/{first.process.pid}/maps") as maps:
         (tmp_path / "other.so").symlink_to(re.search(r"/\S*libucs\.so\S*", maps.read())[0])
     first.kill()
-    first.installed.write_text(
-        f'#!/bin/sh\nLD_PRELOAD="$LD_PRELOAD {tmp_path}/other.so" exec {OBJD} "$@"\n')
-    first.start()
-    assert first.wait_for_log("event=port_unguarded") and not first.cluster()["address_guarded"]
-    first.kill()
-    for flag in "--old-peers=refuse", "--allowed-networks=127.0.0.1":
-        ended = subprocess.run([first.installed, "--config", first.folder / "conf", flag],
-                               text=True, capture_output=True, timeout=DEADLINE)
-        assert ended.returncode > 0 and "bypass objd's check" in ended.stderr
-        assert "old_peers = accept" in ended.stderr and "free port" not in ended.stderr
-
-
-def test_doctor_and_objrun_name_the_setting_for_a_ucx_that_bypasses_the_gate(cluster, tmp_path):
-    first = cluster.add(old_peers="refuse")
-    with open(f"/proc/{first.process.pid}/maps") as maps:
-        (tmp_path / "other.so").symlink_to(re.search(r"/\S*libucs\.so\S*", maps.read())[0])
     preload = {"LD_PRELOAD": f"{os.environ.get('LD_PRELOAD', '')} {tmp_path}/other.so"}
-    second = cluster.add(env=preload)
-    wait_until(lambda: "bypasses" in str(second.cluster()["directory_trouble"]))
-    said = second.call("doctor").stdout
-    assert re.search("directory .*old_peers = accept", said)
-    assert "firewall" not in said and "old_peers = refuse" not in said
-
-    def run_job(*flags):
-        return subprocess.run(["objrun", "--job", "gate", "--rendezvous", tmp_path, "--interface",
-                               "lo", "--memory", "16M", *flags, "true"], text=True,
-                              env=os.environ | preload, capture_output=True, timeout=DEADLINE)
-    failed = run_job()
-    assert failed.returncode != 0 and "free port" not in failed.stderr
-    assert run_job(*re.search(r"objrun (--set) (\S+)", failed.stderr).groups()).returncode == 0
+    for command in ([first.installed, "--config", first.folder / "conf"],
+                    ["objdir", "--config", "/dev/null", "--listen", "127.0.0.1:0",
+                     "--state-directory", tmp_path],
+                    ["objrun", "--job", "gate", "--rendezvous", tmp_path, "--interface", "lo",
+                     "--memory", "16M", "true"]):
+        ended = subprocess.run(command, text=True, env=os.environ | preload, capture_output=True,
+                               timeout=DEADLINE)
+        assert ended.returncode > 0 and "bypass objd's check" in ended.stderr
+        assert "free port" not in ended.stderr
 
 
 def test_a_removed_socket_returns_and_that_of_a_replacement_stays(start, tmp_path):

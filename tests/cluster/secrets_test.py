@@ -29,12 +29,12 @@ def files(tmp_path):
 
 @pytest.fixture
 def cluster():
-    with Cluster(old_peers="refuse", net_devices="lo", same_host="off") as empty:
+    with Cluster(net_devices="lo", same_host="off") as empty:
         yield empty
 
 
 def test_nodes_and_their_clients_read_halfway_through_the_swap(cluster, files):
-    cluster.add_directory(old_peers="refuse", **files("new", "old"))
+    cluster.add_directory(**files("new", "old"))
     nodes = cluster.add(**files("old", "new")), cluster.add(**files("new", "old"))
     for name, (holder, reader) in ("there", nodes), ("back", nodes[::-1]):
         holder.store.put(name, content(name, MIB))
@@ -62,7 +62,7 @@ def test_neighbours_share_memory_halfway_through_the_swap(cluster, files):
 
 
 def test_clients_that_stay_connected_go_on_through_all_rounds(cluster, files):
-    directory = cluster.add_directory(old_peers="refuse", **files("old"))
+    directory = cluster.add_directory(**files("old"))
     nodes = [cluster.add(**files("old")) for _ in range(2)]
     one, two = (node.store for node in nodes)
     one.put("ranges", content("ranges"))

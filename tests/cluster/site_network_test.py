@@ -197,7 +197,7 @@ class Ports(Hosts):
                 own = address.partition("/")[0].format
                 self.expect_cluster(*(
                     self.daemon(host, OBJD, listen=f"{listen}:7461", directory=f"{own(1)}:7462",
-                                directory_listen=f"{listen}:7462", old_peers="refuse",
+                                directory_listen=f"{listen}:7462",
                                 allowed_networks=f"{own(1)},{own(2)}") for host in (1, 2)))
                 self.assertEqual({each.partition(":")[0] for each in listening(2)}, {own(2)})
 

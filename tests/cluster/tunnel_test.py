@@ -55,10 +55,10 @@ def finding(node, check, *flags):
 class Links(ClusterCase):
     def directory(self, address):
         return self.cluster.prepare(installed=OBJDIR, on=Hosts.on(0), listen=address,
-                                    old_peers="refuse", lease_ms=10_000).start()
+                                    lease_ms=10_000).start()
 
     def node(self, host, **settings):
-        settings = {"transport": "ucx", "old_peers": "refuse", "same_host": "off", **settings}
+        settings = {"transport": "ucx", "same_host": "off", **settings}
         return self.cluster.prepare(on=Hosts.on(host), **settings).start()
 
     def test_a_far_node_joins_and_reads(self):
@@ -78,21 +78,18 @@ class Links(ClusterCase):
                 self.assertEqual("event=rdma_bypasses_tunnel" in node.log(), is_bypassed)
                 self.assertEqual("tunnel tun0" in finding(node, "transports")["says"], is_bypassed)
 
-    def test_a_pause_makes_neither_side_call_the_other_old(self):
+    def test_a_paused_directory_is_called_frozen(self):
         address = f"{Hosts.address(0)}:7462"
         directory = self.directory(address)
-        closed = self.node(0, listen="eth0:7461", directory=address)
-        wait_until(lambda: closed.cluster()["directory_connected"])
+        nodes = [self.node(0, listen="eth0:7461", directory=address)]
+        wait_until(lambda: nodes[0].cluster()["directory_connected"])
         directory.process.send_signal(signal.SIGSTOP)
-        newcomer = self.node(1, listen="eth0:7461", directory=address, old_peers="auto")
-        wait_until(lambda: "no answer in time" in str(newcomer.cluster()["directory_trouble"]))
-        wait_until(lambda: "stopped answering" in str(closed.cluster()["directory_trouble"]))
+        nodes.append(self.node(1, listen="eth0:7461", directory=address))
+        for node in nodes:
+            wait_until(lambda node=node: "frozen" in str(node.cluster()["directory_trouble"]))
         directory.process.send_signal(signal.SIGCONT)
-        for node in closed, newcomer:
+        for node in nodes:
             wait_until(lambda node=node: node.cluster()["directory_connected"])
-        for daemon in closed, newcomer, directory:
-            daemon.stop()
-            self.assertNotIn("old_peers = accept", daemon.log())
 
 
 if __name__ == "__main__":

@@ -54,13 +54,5 @@ inline Setting allowed_networks_setting(PortRules& target) {
   return {"allowed_networks", "subnets that may connect to any port, with commas; empty: all", "",
           [&target](const std::string& value) { return apply_networks(value, target); }};
 }
-inline Setting old_peers_setting(PortRules& target) {
-  return {"old_peers", "accept or refuse daemons of 0.3 and older; auto: until all are upgraded",
-          "auto", [&target](const std::string& value) {
-            using enum OldPeers;
-            return apply_choice(value, {{"auto", kAuto}, {"refuse", kRefuse}, {"accept", kAccept}},
-                                target.old_peers);
-          }};
-}
 
 }  // namespace obj

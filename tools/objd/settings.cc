@@ -323,7 +323,6 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) { return apply_directory_listen(value, cluster); }},
       port_range,
       allowed_networks_setting(cluster.ports),
-      old_peers_setting(cluster.ports),
       {"node_loss_timeout_s",
        "for the directory that this objd runs: a node that is silent for so long is lost", "10",
        [&](const std::string& value) {

@@ -36,7 +36,6 @@ Setting state_directory_setting(DirectoryHostOptions& host) {
             if (!value.empty() && !value.starts_with('/')) return "must be an absolute path";
             host.decision_paths.clear();
             if (!value.empty()) host.decision_paths.push_back(value + "/objdir.decisions");
-            host.closure_path = value.empty() ? "" : value + "/objdir.closed";
             return {};
           },
           variable != nullptr ? "environment STATE_DIRECTORY" : "default"};
@@ -68,7 +67,6 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
        }},
       port_range_setting(fabric.ports),
       allowed_networks_setting(fabric.ports),
-      old_peers_setting(fabric.ports),
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
        "", [&](const std::string& value) { return apply_secret_file(value, fabric.secret.own); }},
       {"accepted_secret_file", kAcceptedSecretHelp, "",

@@ -162,7 +162,6 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
       settings["pool"] = "give";
     }
     settings["secret_file"] = plan.secret_file;
-    settings.emplace("old_peers", "refuse");
     if (plan.config_file.empty() && plan.directory.empty()) {
       settings["directory_listen"] = any_port;
     } else if (plan.config_file.empty()) {
@@ -255,11 +254,7 @@ std::optional<std::string> Daemon::reap() {
                               : "ended with status " + std::to_string(WEXITSTATUS(status));
   const bool is_misconfigured = WIFEXITED(status) && WEXITSTATUS(status) == 2;
   const std::string errors = last_errors(read_file(log_path_));
-  return "objd " + (is_misconfigured ? "refuses a setting; objd.conf(5) lists them" : how) +
-         errors +
-         (errors.contains("set old_peers = accept")
-              ? "\n  for this job: objrun --set old_peers=accept"
-              : "");
+  return "objd " + (is_misconfigured ? "refuses a setting; objd.conf(5) lists them" : how) + errors;
 }
 
 void Daemon::stop(uint64_t deadline_ns) {

@@ -10,7 +10,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/clock.hh"
 #include "base/log.hh"
 #include "base/os/descriptor_limit.hh"
 #include "base/os/unique_fd.hh"
@@ -20,16 +19,10 @@
 namespace obj::ucx {
 namespace {
 
-// A listener that leaves a greeting unanswered for so long may be of an old release.
-constexpr uint64_t kOldListenerMs = 1000;
 // When all places are taken, a handshake has only so long.
 constexpr uint64_t kCrowdedMs = 500;
-// A peer that has shown a gate is not called old for one to two such periods. It may be downgraded.
-constexpr uint64_t kGatedPeriodNs = 30'000'000'000;
-// Strangers can greet too. The limit is that of a directory's nodes.
-constexpr size_t kGatedMax = 16'384;
 
-constinit GateCounts all_counts;
+constinit uint64_t all_refused = 0;
 
 // A port that takes no connection at once, as behind a firewall, shows nothing.
 bool answers_greeting(const SocketAddress& port, const std::function<void()>& turn) {
@@ -47,8 +40,7 @@ bool answers_greeting(const SocketAddress& port, const std::function<void()>& tu
 
 }  // namespace
 
-Gate::Gate(Terms terms)
-    : terms_(std::move(terms)), takes_old_(terms_.rules.old_peers != OldPeers::kRefuse) {
+Gate::Gate(Terms terms) : terms_(std::move(terms)) {
   const auto held = socket_calls::lock();
   works_ = socket_calls::add(*this);
   select();
@@ -92,17 +84,13 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
   }
   add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secrets, objection});
   unproved_.insert(fd);
-  note_greeting(sockets_.at(fd));
   return fd;
 }
 
 void Gate::on_connect(int fd, const SocketAddress& peer) {
   routes().bind_source(fd, peer, std::bind_front(&Gate::has_data_port_at, this));
-  const auto last = last_dials_.find(to_string(peer.storage));
-  const bool is_old =
-      takes_old_ && last != last_dials_.end() && last->second == GateVerdict::kOldPeer;
-  if (!is_old && last != last_dials_.end()) last_dials_.erase(last);
-  add(fd, {fd, peer, is_old});
+  last_dials_.erase(to_string(peer.storage));
+  add(fd, {fd, peer});
 }
 
 void Gate::add(int fd, GatedSocket socket) {
@@ -115,13 +103,6 @@ bool Gate::on_close(int fd) {
     ports_.erase(fd);
     paused_.erase(fd);
     return true;
-  }
-  // The old peer may have been upgraded, so the next dial greets it again.
-  const GatedSocket& socket = sockets_.at(fd);
-  if (socket.stage() == Stage::kUngated) end(fd, GateVerdict::kHungUp);
-  note_greeting(socket);
-  if (socket.stage() == Stage::kProved && socket.is_dialled() && !socket.is_data()) {
-    note_gated(to_string(socket.peer().storage));
   }
   const bool is_data = sockets_.extract(fd).mapped().is_data();
   if (watched_.erase(fd) > 0) socket_calls::unwatch(fd);
@@ -142,15 +123,12 @@ std::vector<UniqueFd> Gate::take_retired() {
 ssize_t Gate::on_receive(int fd, void* bytes, size_t size, int flags) {
   GatedSocket& socket = sockets_.at(fd);
   if (const Stage before = socket.stage(); !socket.is_open()) {
-    note_greeting(socket);
-    socket.advance(takes_old(socket));
-    if (socket.stage() != before && socket.stage() != Stage::kUngated) on_settled(fd, socket);
+    socket.advance();
+    if (socket.stage() != before) on_settled(fd, socket);
   }
   if (!socket.is_open()) return socket.stage() == Stage::kEnded ? 0 : -EAGAIN;
   const ssize_t received = ::recv(fd, bytes, size, flags | MSG_DONTWAIT);
-  if (received < 0) return -errno;
-  if (socket.stage() != Stage::kProved) all_counts.unproved_bytes += static_cast<size_t>(received);
-  return received;
+  return received < 0 ? -errno : received;
 }
 
 std::optional<ssize_t> Gate::on_send(int fd, std::string_view bytes) {
@@ -158,47 +136,20 @@ std::optional<ssize_t> Gate::on_send(int fd, std::string_view bytes) {
   return socket.is_open() ? std::nullopt : std::optional(socket.hold(bytes, terms_.secrets));
 }
 
-// The data connection of an old peer follows one between a dialler and a listener.
-bool Gate::takes_old(const GatedSocket& socket) const {
-  return takes_old_ && (!socket.is_data() || std::ranges::any_of(watched_, [this](int fd) {
-           const GatedSocket& each = sockets_.at(fd);
-           return !each.is_data() &&
-                  (each.stage() == Stage::kOld || each.stage() == Stage::kUngated);
-         }));
-}
-
 // It has opened or ended.
 void Gate::on_settled(int fd, const GatedSocket& socket) {
-  if (socket.is_open()) forget_unproved(fd);
-  if (socket.stage() == Stage::kProved) {
+  if (socket.is_open()) {
+    forget_unproved(fd);
     watched_.erase(fd);
     return socket_calls::unwatch(fd);
   }
   if (socket.is_dialled() && !socket.is_data()) {
-    last_dials_[to_string(socket.peer().storage)] =
-        socket.is_open() ? GateVerdict::kOldPeer : socket.why();
+    last_dials_[to_string(socket.peer().storage)] = socket.why();
   }
-  if (socket.is_open() || socket.why() == GateVerdict::kHungUp) return;
+  if (socket.why() == GateVerdict::kHungUp) return;
   if (socket.is_dialled()) return log_refused_dial(socket.why(), own_end(fd), socket.peer());
-  all_counts.refused++;
-  const bool is_impatient = socket.why() == GateVerdict::kOldPeer && is_gated(socket.peer().host());
-  log_refusal(is_impatient ? GateVerdict::kSilent : socket.why(), socket.peer());
-}
-
-// A dialler that gets no answer in time hangs up, and dials again as an old peer would. All daemons
-// of a machine share its loopback address, so there only such a greeting counts.
-void Gate::note_greeting(const GatedSocket& socket) {
-  if (socket.has_unread_greeting() && (!socket.peer().is_loopback() || socket.has_hung_up())) {
-    note_gated(socket.peer().host());
-  }
-}
-
-void Gate::note_gated(std::string peer) {
-  if (gated_[0].size() < kGatedMax) gated_[0].insert(std::move(peer));
-}
-
-bool Gate::is_gated(const std::string& peer) const {
-  return gated_[0].contains(peer) || gated_[1].contains(peer);
+  all_refused++;
+  log_refusal(socket.why(), socket.peer());
 }
 
 void Gate::end(int fd, GateVerdict why) {
@@ -210,26 +161,10 @@ void Gate::end(int fd, GateVerdict why) {
 
 bool Gate::step() {
   const auto held = socket_calls::lock();
-  if (const uint64_t now_ns = monotonic_ns(); now_ns >= next_period_ns_) {
-    gated_[1] = std::exchange(gated_[0], {});
-    next_period_ns_ = now_ns + kGatedPeriodNs;
-  }
-  for (const int fd : watched_) {
-    GatedSocket& socket = sockets_.at(fd);
-    if (socket.stage() == Stage::kUngated) socket.flush();
-    if (socket.stage() != Stage::kProving) continue;
-    if (!socket.is_dialled()) {
-      // With input, it is this process that is late.
-      if (socket.age_ms() >= terms_.patience_ms && !socket.has_input())
-        end(fd, GateVerdict::kSilent);
-    } else if (!socket.is_data() && socket.age_ms() >= kOldListenerMs && socket.is_silent()) {
-      if (takes_old_) {
-        socket.give_up_gate();
-      } else {
-        const std::string listener = to_string(socket.peer().storage);
-        last_dials_[listener] = is_gated(listener) ? GateVerdict::kStalled : GateVerdict::kSilent;
-      }
-    }
+  for (const int fd : unproved_) {
+    const GatedSocket& socket = sockets_.at(fd);
+    // With input, it is this process that is late.
+    if (socket.age_ms() >= terms_.patience_ms && !socket.has_input()) end(fd, GateVerdict::kSilent);
   }
   resume();
   return !unproved_.empty();
@@ -278,15 +213,6 @@ void Gate::resume() {
 
 // ---- closing ------------------------------------------------------------------------------------
 
-// A connection to a listener lasts only if its peer proves the secret in frames.
-void Gate::close_to_old_peers() {
-  const auto held = socket_calls::lock();
-  takes_old_ = false;
-  for (const int fd : watched_) {
-    if (sockets_.at(fd).is_data() && sockets_.at(fd).is_open()) end(fd, GateVerdict::kOldPeer);
-  }
-}
-
 bool Gate::shut() {
   const auto held = socket_calls::lock();
   is_shut_ = true;
@@ -301,9 +227,9 @@ bool Gate::shut() {
 
 // ---- questions ----------------------------------------------------------------------------------
 
-GateCounts Gate::counts() {
+uint64_t Gate::refused_connections() {
   const auto held = socket_calls::lock();
-  return all_counts;
+  return all_refused;
 }
 
 std::vector<SocketAddress> Gate::ports() const {

@@ -6,7 +6,6 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -24,12 +23,6 @@
 #include "fabric/ucx/gate/socket_calls.hh"
 
 namespace obj::ucx {
-
-// Of all gates of this process.
-struct GateCounts {
-  uint64_t refused = 0;         // connections
-  uint64_t unproved_bytes = 0;  // that UCX has received without a proof, as from old peers
-};
 
 // Lifetime: it outlives its worker.  Threads: the worker's, but for the calls of libucs.
 class Gate {
@@ -60,16 +53,15 @@ class Gate {
   // Sockets that UCX has closed. Keep their numbers taken until the worker has been polled once
   // more: UCX 1.13 gives a missed event to the next socket of that number, and may abort.
   std::vector<UniqueFd> take_retired();
-  void close_to_old_peers();
   // Accepts nothing more, and ends all connections. False: UCX has not closed them yet.
   bool shut();
 
   [[nodiscard]] bool works() const { return works_; }
-  [[nodiscard]] bool is_closed() const { return works_ && !takes_old_; }
   [[nodiscard]] const OwnRoutes& routes() const { return terms_.routes; }
   [[nodiscard]] std::vector<SocketAddress> ports() const;
   [[nodiscard]] bool has_data_port_at(const SocketAddress& host) const;
-  static GateCounts counts();
+  // By all gates of this process.
+  static uint64_t refused_connections();
 
   // For the direct port. The first applies allowed_networks, and logs a refusal.
   [[nodiscard]] bool admits(const SocketAddress& peer) const;
@@ -105,18 +97,13 @@ class Gate {
 
   void add(int fd, GatedSocket socket);
   void on_settled(int fd, const GatedSocket& socket);
-  void note_greeting(const GatedSocket& socket);
-  void note_gated(std::string peer);
-  [[nodiscard]] bool is_gated(const std::string& peer) const;
   void forget_unproved(int fd);
   void end(int fd, GateVerdict why);
   bool make_room();
   void pause(int port);
   void resume();
-  [[nodiscard]] bool takes_old(const GatedSocket& socket) const;
 
   const Terms terms_;
-  bool takes_old_;
   bool works_ = false;
   bool has_data_ports_ = false;
   bool is_shut_ = false;
@@ -124,13 +111,10 @@ class Gate {
   std::set<int> paused_;       // ports
   std::map<int, GatedSocket> sockets_;
   std::set<int> watched_;   // sockets that are not proved
-  std::set<int> unproved_;  // of those, the accepted ones that are not open
+  std::set<int> unproved_;  // of those, the accepted ones
   std::vector<UniqueFd> retired_;
-  // By the listener's address. kOldPeer: the next dial goes without the gate.
+  // By the listener's address.
   std::map<std::string, GateVerdict> last_dials_;
-  // The hosts and listeners that have lately shown a gate: in this period, and in the one before.
-  std::array<std::set<std::string>, 2> gated_;
-  uint64_t next_period_ns_ = 0;
 };
 
 }  // namespace obj::ucx

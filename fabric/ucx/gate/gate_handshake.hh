@@ -23,9 +23,7 @@ enum class GateVerdict : uint8_t {
   kNoDataPort,    // UCX has none at the address that was dialled
   // These stay on the side that finds them.
   kForeign,
-  kOldPeer,
   kSilent,
-  kStalled,  // silent, but it has lately passed the gate
   kHungUp,
 };
 

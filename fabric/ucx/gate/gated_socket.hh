@@ -21,8 +21,6 @@ class GatedSocket {
  public:
   enum class Stage : uint8_t {
     kProving,
-    kUngated,  // we have dialled an old peer, and wait for its first message
-    kOld,      // UCX uses it without a proof
     kProved,
     kEnded,  // UCX reads its end, and closes it
   };
@@ -31,20 +29,16 @@ class GatedSocket {
   GatedSocket(int fd, const SocketAddress& peer, bool is_data, const Secrets& secrets,
               GateVerdict objection);
   // A dialled one.
-  GatedSocket(int fd, const SocketAddress& peer, bool is_old);
+  GatedSocket(int fd, const SocketAddress& peer);
 
-  // It is readable. `takes_old`: it may be of a release without the gate.
-  void advance(bool takes_old);
+  // It is readable.
+  void advance();
   // Keeps what UCX sends. Returns how much it took, or a negative errno.
   ssize_t hold(std::string_view bytes, const Secrets& secrets);
-  // Sends what it keeps, once a second dial has connected.
-  void flush();
-  // Makes it readable, so that advance() dials again without the gate.
-  void give_up_gate();
   void end(GateVerdict why);
 
   [[nodiscard]] Stage stage() const { return stage_; }
-  [[nodiscard]] bool is_open() const { return stage_ == Stage::kOld || stage_ == Stage::kProved; }
+  [[nodiscard]] bool is_open() const { return stage_ == Stage::kProved; }
   [[nodiscard]] bool is_dialled() const { return is_dialled_; }
   [[nodiscard]] bool is_data() const { return is_data_; }
   [[nodiscard]] const SocketAddress& peer() const { return peer_; }
@@ -53,21 +47,16 @@ class GatedSocket {
   // Its handshake has begun, and the peer has sent nothing.
   [[nodiscard]] bool is_silent() const;
   [[nodiscard]] bool has_input() const;
-  // An accepted one whose first bytes, which nobody has read yet, are a greeting.
-  [[nodiscard]] bool has_unread_greeting() const;
-  [[nodiscard]] bool has_hung_up() const;
   // Since its handshake began, or since it has opened.
   [[nodiscard]] uint64_t age_ms() const;
 
  private:
-  [[nodiscard]] std::optional<bool> looks_like_ucx() const;
-  void dial_again();
+  void flush();
 
   int fd_;
   SocketAddress peer_;
   bool is_dialled_;
   bool is_data_ = false;
-  bool has_given_up_ = false;
   Stage stage_ = Stage::kProving;
   GateVerdict why_ = GateVerdict::kPending;
   uint64_t began_ns_ = 0;

@@ -28,27 +28,12 @@ inline std::optional<Error> error_of_dial(GateVerdict why) {
     case GateVerdict::kForeign:
       return Error{ErrorCode::kInvalid, 0,
                    "handshake: the server is not objd; check the address and the port"};
-    case GateVerdict::kSilent:
-      return Error{ErrorCode::kTimeout, 0,
-                   "connect: no answer in time; the server is frozen, is not objd, or is of "
-                   "release 0.3 or older, which needs old_peers = accept here"};
-    case GateVerdict::kStalled:
-      return Error{ErrorCode::kTimeout, 0,
-                   "connect: the server has stopped answering; it is frozen or overloaded"};
     default: return std::nullopt;
   }
 }
 
 inline void log_refusal(GateVerdict why, const SocketAddress& peer) {
-  if (why == GateVerdict::kOldPeer) {
-    log::remind(log::Level::kWarn, "old_peer_refused",
-                {{"from", peer.host()},
-                 {"note",
-                  "it may run objd 0.3 or older, or have logged port_unguarded, and the ports are "
-                  "closed to those"},
-                 {"mend", "upgrade it, or set old_peers = accept on all nodes and directories"}},
-                peer.host());
-  } else if (why == GateVerdict::kForeign || why == GateVerdict::kSilent) {
+  if (why == GateVerdict::kForeign || why == GateVerdict::kSilent) {
     log::debug("stranger_refused", {{"from", peer.host()}});
   } else if (const auto error = error_of_dial(why)) {
     log::remind(log::Level::kWarn, "peer_refused", {{"from", peer.host()}, {"error", *error}},

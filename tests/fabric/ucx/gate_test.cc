@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Strangers keep nobody out, and UCX hears a peer without a proof only while old peers may come.
+// Strangers keep nobody out, and UCX hears no peer without a proof.
 #include "fabric/ucx/gate/gate.hh"
 
 #include <arpa/inet.h>
@@ -106,68 +106,74 @@ TEST(SilentDiallers, leave_descriptors_for_others) {
   ::setrlimit(RLIMIT_NOFILE, &files);
 }
 
-// Is silent at a greeting, as the listener of an old release is.
-struct MuteServer {
-  // Returns UCX's own first message, which comes with the second dial. Empty: none has come.
-  std::string await_request(TestNode& client) {
-    peer = client.dial("127.0.0.1:" + std::to_string(port.port));
-    std::string request(4096, '\0');
-    ssize_t size = 0;
+// Shakes hands until there is a verdict. `turn` lets the other side answer.
+bool passes_gate(const UniqueFd& socket, ucx::GateHandshake::Side side,
+                 const std::function<void()>& turn) {
+  auto handshake = ucx::GateHandshake::on_socket(socket.get(), side, {});
+  while (handshake.advance(socket.get()) == ucx::GateVerdict::kPending) turn();
+  return handshake.verdict() == ucx::GateVerdict::kProved;
+}
+
+// Takes one dial of a client.
+struct PlainServer {
+  explicit PlainServer(TestNode& client)
+      : peer(client.dial("127.0.0.1:" + std::to_string(port.port))) {
     EXPECT_TRUE(run_until({&client}, [&] {
-      const int next = ::accept(port.socket.get(), nullptr, nullptr);
-      if (next >= 0) socket = UniqueFd(next);
-      size = ::recv(socket.get(), request.data(), request.size(), MSG_DONTWAIT);
-      return size > 8 || client.handler.down.contains(peer);
+      socket = UniqueFd(::accept(port.socket.get(), nullptr, nullptr));
+      return socket.get() >= 0;
     }));
-    return size > 8 ? request.substr(0, static_cast<size_t>(size)) : "";
+  }
+
+  // What has come when `is_enough` says so of its size, or the client has given up.
+  std::string receive(TestNode& client, const std::function<bool(size_t)>& is_enough) const {
+    std::string all;
+    EXPECT_TRUE(run_until({&client}, [&] {
+      std::array<char, 4096> bytes{};
+      const ssize_t size = ::recv(socket.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
+      if (size > 0) all.append(bytes.data(), static_cast<size_t>(size));
+      return is_enough(all.size()) || client.handler.down.contains(peer);
+    }));
+    return all;
   }
 
   ListeningPort port = listen_within({}, ucx::parse_socket_address("127.0.0.1:0").value()).value();
+  PeerId peer;
   UniqueFd socket{-1};
-  PeerId peer = 0;
 };
 
+// UCX's own first message.
 std::string recorded_request() {
   TestNode client({}, false);
-  return MuteServer().await_request(client);
+  const PlainServer server(client);
+  EXPECT_TRUE(
+      passes_gate(server.socket, ucx::GateHandshake::Side::kListener, [&] { client.turn(); }));
+  return server.receive(client, [](size_t size) { return size > 0; });
 }
 
-uint64_t unproved_bytes() { return ucx::Gate::counts().unproved_bytes; }
-
-TEST(Gate, a_foreign_server_does_not_reach_ucx_after_the_second_dial) {
-  const uint64_t before = unproved_bytes();
+TEST(Gate, a_silent_server_gets_nothing_but_the_greeting) {
   TestNode client({}, false);
-  MuteServer server;
-  ASSERT_NE(server.await_request(client), "");
+  const PlainServer server(client);
+  EXPECT_EQ(server.receive(client, [](size_t) { return false; }), ucx::GateHandshake::kGreeting);
+  EXPECT_EQ(client.handler.down[server.peer].code, ErrorCode::kTimeout);
+}
+
+TEST(Gate, a_foreign_server_is_named) {
+  TestNode client({}, false);
+  const PlainServer server(client);
   const std::string zeros(64, '\0');
   ::send(server.socket.get(), zeros.data(), zeros.size(), MSG_NOSIGNAL);
   ASSERT_TRUE(run_until({&client}, [&] { return client.handler.down.contains(server.peer); }));
-  EXPECT_TRUE(client.handler.down[server.peer].where.contains("is not objd"));
-  EXPECT_EQ(unproved_bytes(), before);
+  EXPECT_TRUE(client.handler.down[server.peer].where.contains("the server is not objd"));
 }
 
-TEST(Gate, that_is_closed_never_dials_without_a_greeting) {
-  TestNode client({.ports = {.old_peers = OldPeers::kRefuse}}, false);
-  MuteServer server;
-  EXPECT_EQ(server.await_request(client), "");
-  EXPECT_TRUE(client.handler.down[server.peer].where.contains("old_peers"));
-}
-
-TEST(Gate, passes_the_request_of_an_old_peer_only_until_it_closes) {
+TEST(Gate, refuses_a_true_request_of_ucx_without_a_proof) {
   const std::string request = recorded_request();
   TestNode server;
   const auto address = ucx::parse_socket_address(server.fabric->listen_address()).value();
-  for (const size_t passed : {request.size(), size_t{0}}) {
-    const ucx::GateCounts before = ucx::Gate::counts();
-    const UniqueFd old = connected_to(htons(address.port()));
-    ::send(old.get(), request.data(), request.size(), MSG_NOSIGNAL);
-    ASSERT_TRUE(run_until({&server}, [&] {
-      return unproved_bytes() > before.unproved_bytes ||
-             ucx::Gate::counts().refused > before.refused;
-    }));
-    EXPECT_EQ(unproved_bytes() - before.unproved_bytes, passed);
-    server.fabric->gate().close_to_old_peers();
-  }
+  const uint64_t before = ucx::Gate::refused_connections();
+  const UniqueFd stranger = connected_to(htons(address.port()));
+  ::send(stranger.get(), request.data(), request.size(), MSG_NOSIGNAL);
+  EXPECT_TRUE(run_until({&server}, [&] { return ucx::Gate::refused_connections() > before; }));
 }
 
 // UCX 1.13 would give a missed event of that socket to the next one with its number.
@@ -201,10 +207,8 @@ TEST(Gate, lets_a_thousand_peers_in_that_come_at_once) {
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
-  const UcxFabricOptions options{.secret = "one for all of them",
-                                 .heartbeat_misses = 1000,
-                                 .connect_timeout_ms = 60'000,
-                                 .ports = {.old_peers = OldPeers::kRefuse}};
+  const UcxFabricOptions options{
+      .secret = "one for all of them", .heartbeat_misses = 1000, .connect_timeout_ms = 60'000};
   TestNode server(options);
   TestNode client(options, false);
   size_t dials = 0;
@@ -238,6 +242,8 @@ TEST(SilentDiallers, that_speak_while_the_node_ends_do_not_crash_it) {
       constexpr size_t kOpenMax = 50;
       for (std::deque<UniqueFd> open; !stop.stop_requested(); dialled++) {
         open.push_front(connected_to(port));
+        if (open.front().get() < 0) continue;
+        passes_gate(open.front(), ucx::GateHandshake::Side::kDialler, std::this_thread::yield);
         if (open.size() > kOpenMax) open.pop_back();
         if (open.size() > kSilent) {
           ::send(open[kSilent].get(), request.data(), request.size(), MSG_NOSIGNAL);
@@ -245,7 +251,7 @@ TEST(SilentDiallers, that_speak_while_the_node_ends_do_not_crash_it) {
         std::this_thread::sleep_for(std::chrono::microseconds(50));
       }
     });
-    while (dialled < 6) std::this_thread::yield();
+    while (dialled < 6) server.turn();
     server.fabric.reset();
     EXPECT_LT(connected_to(port).get(), 0);
   }

@@ -287,12 +287,6 @@ TEST(Examination, does_not_call_a_loopback_address_reached_by_others) {
   }
 }
 
-TEST(Examination, warns_of_a_port_that_strangers_can_harm) {
-  MachineFacts facts = healthy();
-  facts.is_guarded = false;
-  expect(check_listen(facts), Verdict::kWarning, "10.0.0.7:7461", "old_peers");
-}
-
 TEST(Examination, warns_of_any_small_page_only_with_verbs) {
   MachineFacts facts = healthy();
   facts.arena_pages = "transparent";

@@ -104,7 +104,6 @@ TEST(Gathering, takes_the_cluster_from_the_status_report) {
   gather_daemon({{"arena", {{"capacity_bytes", 4096}, {"pages", "4K"}}},
                  {"cluster",
                   {{"address", listener.address()},
-                   {"address_guarded", false},
                    {"directories", {{{"address", "127.0.0.1:x"}, {"connected", false}}}},
                    {"directory_connected", false},
                    {"directory_trouble", "another secret"},
@@ -115,7 +114,6 @@ TEST(Gathering, takes_the_cluster_from_the_status_report) {
   EXPECT_EQ(facts.arena_pages, "4K");
   EXPECT_FALSE(facts.is_alone);
   EXPECT_EQ(facts.listen.state, PortFact::State::kConnected);
-  EXPECT_FALSE(facts.is_guarded);
   EXPECT_EQ(facts.directory.state, PortFact::State::kUnknownHost);
   EXPECT_EQ(facts.directory_connected, false);
   EXPECT_EQ(facts.directory_trouble, "another secret");

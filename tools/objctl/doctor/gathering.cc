@@ -244,10 +244,8 @@ void gather_daemon(const Json& status, MachineFacts& facts) {
   if (accepted.is_string()) facts.accepted_secret_file = as_text(accepted);
   for (const Json& key : field(cluster, "outdated_secrets"))
     facts.outdated_secrets.push_back(as_text(key));
-  facts.has_gate = as_flag(field(cluster, "gate_works")).value_or(true);
   facts.bypassed_tunnel = text("bypassed_tunnel");
   facts.listen = attempt_connect(text("address"), kConnectMs);
-  facts.is_guarded = as_flag(field(cluster, "address_guarded")).value_or(true);
   gather_directories(field(cluster, "directories"), facts);
   gather_cluster(cluster, facts);
 }

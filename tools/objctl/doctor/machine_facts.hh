@@ -158,7 +158,6 @@ struct MachineFacts {
   std::string transport_in_use;                            // as objd reports it; may be empty
   std::vector<ReadWay> ways;                               // known only to one that uses RDMA
   PortFact listen;
-  bool is_guarded = true;                   // strangers there cannot harm the running objd
   PortFact directory;                       // of several: one that cannot be reached, if any
   PortFact own_directory;                   // where a planned objd that is told of none runs it
   std::optional<bool> directory_connected;  // as objd reports it
@@ -168,7 +167,6 @@ struct MachineFacts {
   std::string accepted_secret_file;         // the same
 
   std::vector<std::string> outdated_secrets;  // keys whose files no longer hold what is in use
-  bool has_gate = true;                       // false: its UCX bypasses the check of the secret
   std::string bypassed_tunnel;                // the interface of `listen`, if RDMA goes around it
 
   std::optional<ClusterFact> cluster;  // nothing: the running objd does not tell, or none runs

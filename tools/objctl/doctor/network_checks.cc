@@ -102,7 +102,7 @@ std::string directory_start(const std::string& secret_file) {
 Finding directory_not_connected(const MachineFacts& facts) {
   const PortFact& port = facts.directory;
   const std::string& trouble = facts.directory_trouble;
-  for (const std::string key : {"allowed_networks", "old_peers", "`listen`"}) {
+  for (const std::string key : {"allowed_networks", "`listen`"}) {
     if (port.state != State::kConnected || !trouble.contains(key)) continue;
     return {"directory", Verdict::kProblem,
             port.address + " does not let objd at " + facts.listen.address + " in: " + trouble,
@@ -187,22 +187,6 @@ Finding check_listen(const MachineFacts& facts) {
   if (!daemon_runs(facts)) return listen_of_planned(port);
   if (port.state == State::kConnected && is_loopback(port.address)) {
     return {"listen", Verdict::kOk, "only nodes on this machine reach objd at " + port.address, ""};
-  }
-  if (port.state == State::kConnected && !facts.has_gate) {
-    return {
-        "listen", Verdict::kWarning,
-        "the sockets of this UCX bypass the check of the secret, so a stranger can harm objd at " +
-            port.address + ", and daemons with closed ports refuse it",
-        "old_peers = accept   # on all other daemons; better: the shared libraries of UCX 1.13 to "
-        "1.22"};
-  }
-  if (port.state == State::kConnected && !facts.is_guarded) {
-    return {
-        "listen", Verdict::kWarning,
-        "the ports at " + port.address +
-            " are open to peers of release 0.3 and older, so a stranger who imitates one can harm "
-            "objd; with old_peers = auto they close when all members and directories are upgraded",
-        "old_peers = refuse   # in objd.conf, if no such peer is left"};
   }
   if (port.state == State::kConnected) {
     return {"listen", Verdict::kOk, "other nodes reach objd at " + port.address, ""};

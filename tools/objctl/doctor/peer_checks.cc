@@ -84,7 +84,7 @@ Finding connect_problem_of(const std::string& address, const Json& failure) {
   if (kind == "silent") {
     return {"connect", Verdict::kProblem,
             address + " takes TCP connections but does not answer: its objd is stopped or " +
-                "overloaded, is a release that old_peers refuses, or the server is not objd",
+                "overloaded, or the server is not objd",
             "objctl status   # on that node: it must answer, and show this address as `listen`"};
   }
   if (kind == "no_data_port") {

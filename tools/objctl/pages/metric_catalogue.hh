@@ -203,17 +203,11 @@ constexpr std::array<FieldMetric, 10> kPoolMetrics = {{
      "Times that it stopped waiting because no node fetched what it offered."},
 }};
 
-constexpr std::array<FieldMetric, 17> kClusterMetrics = {{
+constexpr std::array<FieldMetric, 14> kClusterMetrics = {{
     {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
-    {"address_guarded", "objd_cluster_address_guarded",
-     "1 if strangers can do no harm at the address of objd, else 0."},
-    {"gate_works", "objd_cluster_gate_works",
-     "1 if the sockets of UCX pass the check of the secret, else 0."},
     {"admitted", "objd_cluster_admitted", "1 if the leader has admitted this node, else 0."},
     {"refused_connections", "objd_cluster_refused_connections_total",
      "Connections to UCX's ports that did not prove the secret."},
-    {"unproved_bytes", "objd_cluster_unproved_bytes_total",
-     "Bytes that UCX has received from peers of release 0.3 or older."},
     {"directory_embedded", "objd_cluster_directory_embedded",
      "1 if the directory is in this objd, else 0."},
     {"directory_connected", "objd_cluster_directory_connected",
