@@ -113,7 +113,7 @@ once. Only the gets are timed. After each round, one object of each reader is co
 	The device for *--transport verbs*. Default: the first with an active port.
 
 *--transports* _LIST_
-	The transports that UCX may use (UCX_TLS) between the private nodes, and in the comparison: *tcp* (the default), or
+	The transports between the private nodes, and in the comparison: *tcp* (the default), or
 	*tcp,shm* for shared memory.
 
 *--socket* _PATH_
@@ -532,8 +532,7 @@ Rank 0 prints a summary. It writes the report after each step, so a killed job l
 	How long a rank waits for another at each step before it counts that one as dead. In the last step it
 	waits 90 s longer, and each call has a quarter of this time. Default: 120.
 
-The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures, hosts and
-messages_over_rdma. In that, turn_on is always false, and why says that objd needs no *ucx_transports* = rc. It holds
+The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures and hosts. It holds
 host names, addresses and paths. It does not hold the cluster's secret, the environment, or a password in a URL. Each host
 has those of these members that it reached:
 
@@ -557,8 +556,8 @@ reuse
 rates, perftest, verbs_share
 	The results of steps 3 to 6. objd uses all rails together, and perftest one at a time.
 
-transfers, transfers_with_rc
-	The result of step 7; transfers_with_rc has only a failure that says that it was not tried. received_bytes has the bytes of each kind of transfer by transport. The last host has
+transfers
+	The result of step 7. received_bytes has the bytes of each kind of transfer by transport. The last host has
 	lookup, with p50_us and the tcp_packets that the host sent for each. A step that ended early has failure and log.
 
 # EXIT STATUS

@@ -612,9 +612,9 @@ add new ones.
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
 
-*cluster.messages*: sent, why_off, ucx_may_use_rdma, lanes, directory_lanes, in_use, fallen_back, fallbacks, trouble
+*cluster.messages*: sent, why_off, lanes, directory_lanes, in_use, fallen_back, fallbacks, trouble
 	The messages to other nodes and to directories. sent counts them as verbs and as ucx. why_off says why
-	this node sends none by RDMA, or is null. ucx_may_use_rdma says that ucx_transports names such a transport.
+	this node sends none by RDMA, or is null.
 	lanes is the number of queue pairs for messages, of which
 	directory_lanes lead to directories. in_use counts the connections whose messages leave by RDMA now, and
 	fallen_back those that use TCP after trouble in the last two minutes. fallbacks counts that trouble since

@@ -55,7 +55,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--tombstone-retention-s*, *--unconfirmed-objects*,
 *--port-range*, *--allowed-networks*, *--secret-file*, *--accepted-secret-file*,
 *--node-id*, *--net-devices*, *--same-host*,
-*--ucx-transports*, *--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,
+*--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,
 *--rdma-messages*, *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
 *--direct-reads*, *--object-chunk-size*, *--max-bytes-in-flight*,
@@ -222,12 +222,8 @@ These events concern the ports; see *secret_file* and *allowed_networks* in *obj
 *UCX_NET_DEVICES*
 	Used if *net_devices* is empty and the list has the interface of *listen*.
 
-*UCX_TLS*
-	Used if *ucx_transports* is empty, the list allows tcp, and UCX_CM_USE_ALL_DEVICES is y.
-
-*UCX_CM_USE_ALL_DEVICES*
-	objd's default is n, unless *ucx_transports* names more than TCP. All nodes and directories must have
-	the same value.
+*UCX_TLS*, *UCX_CM_USE_ALL_DEVICES*
+	Ignored. objd uses UCX only over TCP, and has its own code for RDMA and shared memory.
 
 # FILES
 

@@ -264,20 +264,12 @@ Lists
 	The devices that UCX may use, with commas. objd adds the interface of *listen*. UCX opens a port on each of them.
 	_all_ names every device. Default: empty, the interfaces of *listen* and of the routes to the directories. If a
 	directory has no address or route at the start, objd takes up to eight running interfaces.
-	With IPv6, empty means the interface of *listen* alone; with further *ucx_transports*, that interface and the
-	RDMA ports.
-
-*ucx_transports* = _NAMES_
-	The transports that UCX may use, with commas and named as in UCX_TLS, such as _rc_ or _shm_. They carry
-	the messages between nodes and to the directory, and reads that do not use verbs. TCP is always
-	included. Either all nodes and directories name more than TCP, or none does; otherwise they refuse each
-	other. More than TCP turns *rdma_messages* off, and with _rc_ a failing card aborts the daemon. Default: empty,
-	TCP alone.
+	With IPv6, empty means the interface of *listen* alone.
 
 *transport* = auto | verbs | ucx
 	The transport for reads from other nodes. *verbs* uses only one-sided RDMA: a read fails where that does
-	not work, and objd refuses to start without a usable port. *ucx* uses TCP and any further
-	*ucx_transports*. *auto* uses verbs for each node that has it and answers a probe read, and UCX for the
+	not work, and objd refuses to start without a usable port. *ucx* uses TCP.
+	*auto* uses verbs for each node that has it and answers a probe read, and UCX for the
 	others. objd logs the choice, and *objctl nodes* shows it. Default: auto.
 
 *direct_reads* = all | tcp | off

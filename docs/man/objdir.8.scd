@@ -68,8 +68,8 @@ the file, and the file overrides the default.
 *--etcd-ca-file* _FILE_, *--etcd-cert-file* _FILE_, *--etcd-key-file* _FILE_
 	The certificates for https, as in *objd.conf*(5).
 
-*--net-devices* _LIST_, *--ucx-transports* _LIST_
-	The devices and transports that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
+*--net-devices* _LIST_
+	The devices that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
 	*objd*(8) does.
 
 *--rdma-messages* auto | off

@@ -12,7 +12,6 @@ namespace obj {
 
 struct LaneReport {
   std::string why_off;  // empty: busy connections get lanes
-  bool ucx_may_use_rdma = false;
   uint64_t sent_by_rdma = 0;
   uint64_t sent_by_ucx = 0;      // including those that a fallback has repeated
   uint32_t lanes = 0;            // also those that are being set up, or stalled

@@ -25,7 +25,6 @@ constexpr uint32_t kPings = 64;
 std::string why_no_lanes(const UcxFabric& fabric, const LaneOptions& options) {
   if (!options.ports.sends_messages) return "rdma_messages = off";
   if (!options.why_off.empty()) return options.why_off;
-  if (!fabric.is_tcp_alone()) return "ucx_transports names more than TCP";
   const auto address = ucx::parse_numeric_address(fabric.listen_address());
   if (address && ucx::is_tunnel(ucx::interface_of(*address))) {
     return "`listen` is on a tunnel, which RDMA would bypass";
@@ -223,7 +222,6 @@ class MessageLanes::ServiceLanes final : public MessageTransport, public Message
 MessageLanes::MessageLanes(UcxFabric& fabric, const LaneOptions& options, TimerQueue& timers,
                            Workers& workers)
     : fabric_(fabric), options_(options), timers_(timers) {
-  past_.ucx_may_use_rdma = fabric.may_use_rdma();
   past_.why_off = why_no_lanes(fabric, options);
   if (!past_.why_off.empty()) return;
   auto ports =

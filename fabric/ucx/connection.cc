@@ -44,12 +44,10 @@ Error error_of_connection(ucs_status_t status, bool greeting) {
   if (!greeting) return {ErrorCode::kDisconnected, 0, "connection: the peer hung up or died"};
   switch (status) {
     case UCS_ERR_REJECTED:
-      return {
-          ErrorCode::kLimit, 0,
-          "connect: the peer rejects the connection: it is at its limit of open files or "
-          "nodes_max, "
-          "or its ucx_transports, net_devices or UCX version do not fit; see its log, and compare "
-          "the ucx_settings lines of both logs"};
+      return {ErrorCode::kLimit, 0,
+              "connect: the peer rejects the connection: it is at its limit of open files or "
+              "nodes_max, or its net_devices or UCX version do not fit; see its log, and compare "
+              "the ucx_settings lines of both logs"};
     default:
       return {ErrorCode::kDisconnected, 0,
               "connect: nobody answers at this address; check that objd runs there, and the port"};

@@ -40,8 +40,7 @@ Result<std::unique_ptr<Endpoint>> Endpoint::dial(Worker& worker, const SocketAdd
   std::unique_ptr<Endpoint> endpoint(new Endpoint(worker, owner));
   ucp_ep_params_t params{};
   params.field_mask = UCP_EP_PARAM_FIELD_FLAGS | UCP_EP_PARAM_FIELD_SOCK_ADDR;
-  params.flags = UCP_EP_PARAMS_FLAGS_CLIENT_SERVER;
-  if (!worker.uses_all_devices()) params.flags |= UCP_EP_PARAMS_FLAGS_SEND_CLIENT_ID;
+  params.flags = UCP_EP_PARAMS_FLAGS_CLIENT_SERVER | UCP_EP_PARAMS_FLAGS_SEND_CLIENT_ID;
   params.sockaddr = {address.get(), address.size_bytes};
   if (const auto created = endpoint->create(params); !created) {
     return std::unexpected(created.error());

@@ -58,13 +58,6 @@ Result<void> Listener::listen(Worker& worker, const SocketAddress& where) {
   return {};
 }
 
-bool Listener::uses_all_devices(ucp_conn_request_h request) {
-  ucp_conn_request_attr_t attributes{};
-  attributes.field_mask = UCP_CONN_REQUEST_ATTR_FIELD_CLIENT_ID;
-  return ::ucp_conn_request_query(request, &attributes) != UCS_OK ||
-         attributes.client_id != kOneDeviceClientId;
-}
-
 sockaddr_storage Listener::dialler_of(ucp_conn_request_h request) {
   ucp_conn_request_attr_t attributes{};
   attributes.field_mask = UCP_CONN_REQUEST_ATTR_FIELD_CLIENT_ADDR;

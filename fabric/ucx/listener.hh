@@ -29,8 +29,6 @@ class Listener {
   // Those that dialled in since the last call. Each must become an endpoint, or be rejected.
   std::vector<ucp_conn_request_h> take_requests() { return std::exchange(requests_, {}); }
   bool has_requests() const { return !requests_.empty(); }
-  // Whether the dialler has SettingsPlan::uses_all_devices.
-  static bool uses_all_devices(ucp_conn_request_h request);
   // All zeros if UCX does not tell.
   static sockaddr_storage dialler_of(ucp_conn_request_h request);
   void reject(ucp_conn_request_h request) { ::ucp_listener_reject(listener_.get(), request); }

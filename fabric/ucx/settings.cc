@@ -61,12 +61,6 @@ HostFacts host_facts(const std::optional<SocketAddress>& listen) {
   if (listen) host.listen_interface = interface_of(*listen);
   host.is_ipv6 = listen && listen->is_ipv6();
   host.interfaces = names_in("/sys/class/net");
-  const std::filesystem::path cards = "/sys/class/infiniband";
-  for (const std::string& card : names_in(cards)) {
-    for (const std::string& port : names_in(cards / card / "ports")) {
-      host.rdma_ports.push_back(std::string(card).append(":").append(port));
-    }
-  }
   unsigned major = 0;
   unsigned minor = 0;
   unsigned release = 0;
@@ -100,22 +94,20 @@ ucs_log_func_rc_t on_ucx_message(const char* file, unsigned line, const char* /*
 
 }  // namespace
 
-SettingsPlan prepare_settings(const TransportChoice& choice,
+SettingsPlan prepare_settings(const std::string& net_devices,
                               const std::optional<SocketAddress>& listen,
                               std::vector<std::string> route_interfaces) {
   HostFacts host = host_facts(listen);
   host.route_interfaces = std::move(route_interfaces);
   const Variables inherited = inherited_variables({});
-  SettingsPlan plan = plan_settings(choice, host, inherited);
+  SettingsPlan plan = plan_settings(net_devices, host, inherited);
   for (const auto& [name, reason] : plan.ignored) ignore_variable(name, inherited.at(name), reason);
   std::string kept;
   for (const auto& [name, value] : inherited_variables(plan.defaults)) {
     kept.append(kept.empty() ? "" : " ").append(name).append("=").append(value);
   }
   log::info("ucx_settings", {{"version", ::ucp_get_version_string()},
-                             {"transports", plan.transports},
                              {"net_devices", plan.net_devices.empty() ? "all" : plan.net_devices},
-                             {"use_all_devices", plan.uses_all_devices},
                              {"inherited", kept}});
   return plan;
 }
@@ -132,9 +124,9 @@ Result<ConfigHandle> read_config(const SettingsPlan& plan) {
   ConfigHandle config(read, &::ucp_config_release);
   // For this context alone, so that two fabrics in one process can differ.
   const std::pair<const char*, std::string> settings[] = {
-      {"TLS", plan.transports},
+      {"TLS", "tcp"},
       {"NET_DEVICES", plan.net_devices},
-      {"CM_USE_ALL_DEVICES", plan.uses_all_devices ? "y" : "n"},
+      {"CM_USE_ALL_DEVICES", "n"},
   };
   for (const auto& [name, value] : settings) {
     if (value.empty()) continue;

@@ -23,7 +23,7 @@ using ConfigHandle = std::unique_ptr<ucp_config_t, decltype(&::ucp_config_releas
 
 // Plans the settings for this host. Removes the inherited variables that the plan ignores from the
 // environment, and logs each of them, the plan and UCX's version.
-SettingsPlan prepare_settings(const TransportChoice& choice,
+SettingsPlan prepare_settings(const std::string& net_devices,
                               const std::optional<SocketAddress>& listen,
                               std::vector<std::string> route_interfaces);
 

@@ -22,12 +22,6 @@ bool names_tcp_alone(const std::string& transports) {
   });
 }
 
-// A list that begins with ^ names the transports to leave out.
-bool allows_tcp(const std::string& transports) {
-  if (transports.starts_with('^')) return !lists(transports.substr(1), "tcp");
-  return lists(transports, "tcp") || transports == "all";
-}
-
 bool allows_listening(const std::string& devices, const HostFacts& host) {
   if (devices == "all") return true;
   if (!host.listen_interface.empty()) return lists(devices, host.listen_interface);
@@ -37,11 +31,9 @@ bool allows_listening(const std::string& devices, const HostFacts& host) {
 
 // Where UCX may pick any device, it also picks ones that the peer cannot reach, such as docker0.
 // With IPv6 it overruns a buffer on an interface that has only IPv4.
-std::string default_devices(const HostFacts& host, bool uses_all_devices) {
-  // A node that listens on loopback may still dial a directory on another host.
-  if (host.listen_interface.empty() || (uses_all_devices && host.listen_interface == "lo"))
-    return "";
-  std::vector<std::string> devices = uses_all_devices ? host.rdma_ports : host.route_interfaces;
+std::string default_devices(const HostFacts& host) {
+  if (host.listen_interface.empty()) return "";
+  std::vector<std::string> devices = host.route_interfaces;
   devices.insert(devices.begin(), host.listen_interface);
   return join_list(devices);
 }
@@ -50,8 +42,7 @@ std::string default_devices(const HostFacts& host, bool uses_all_devices) {
 // that names no device of this host is a mistake, and stays for UCX to refuse.
 std::string with_listen_interface(const std::string& devices, const HostFacts& host) {
   const auto is_listed = [&](const std::string& name) { return lists(devices, name); };
-  const bool names_a_device = std::ranges::any_of(host.interfaces, is_listed) ||
-                              std::ranges::any_of(host.rdma_ports, is_listed);
+  const bool names_a_device = std::ranges::any_of(host.interfaces, is_listed);
   if (!names_a_device || host.listen_interface.empty() || is_listed(host.listen_interface)) {
     return devices;
   }
@@ -60,20 +51,14 @@ std::string with_listen_interface(const std::string& devices, const HostFacts& h
 
 // Why an inherited variable must not take effect. Empty: it may.
 std::string objection(std::string_view name, const std::string& value,
-                      const TransportChoice& choice, const HostFacts& host, bool uses_all_devices) {
+                      const std::string& net_devices, const HostFacts& host) {
   const bool is_on = parse_bool(value).value_or(false);
-  if (name == "UCX_TLS") {
-    if (!choice.transports.empty()) return "ucx_transports is set";
-    if (!allows_tcp(value)) return "connections begin over tcp; set ucx_transports to add others";
-    if (!uses_all_devices && !names_tcp_alone(value)) {
-      return "all nodes must agree on transports other than tcp; set ucx_transports on each";
-    }
-  }
+  if (name == "UCX_TLS" && !names_tcp_alone(value)) return "objd uses UCX only over tcp";
   if (name == "UCX_NET_DEVICES") {
-    if (!choice.net_devices.empty()) return "net_devices is set";
+    if (!net_devices.empty()) return "net_devices is set";
     if (!allows_listening(value, host)) return "it lacks the interface of listen";
   }
-  if (name == "UCX_CM_USE_ALL_DEVICES" && is_on != uses_all_devices) return "ucx_transports is set";
+  if (name == "UCX_CM_USE_ALL_DEVICES" && is_on) return "nodes without it could not connect";
   if (name == "UCX_PROTO_ENABLE" && is_on && host.ucx_version < kUcx116) {
     return "it can abort UCX before version 1.16";
   }
@@ -94,7 +79,7 @@ std::string objection(std::string_view name, const std::string& value,
 
 // "UCX defects and workarounds" in docs/internals/ucx.md has the reasons. UCX complains of a
 // variable that nothing reads, so some are conditional.
-Variables default_variables(const HostFacts& host, bool is_tcp_alone) {
+Variables default_variables(const HostFacts& host) {
   Variables defaults{{"UCX_MAX_EAGER_RAILS", "1"},  {"UCX_MAX_RNDV_RAILS", "1"},
                      {"UCX_PROTO_ENABLE", "n"},     {"UCX_SOCKADDR_TLS_PRIORITY", "tcp"},
                      {"UCX_TCP_CM_REUSEADDR", "y"}, {"UCX_TCP_MAX_POLL", "1"},
@@ -102,43 +87,27 @@ Variables default_variables(const HostFacts& host, bool is_tcp_alone) {
                      {"UCX_USE_MT_MUTEX", "y"}};
   if (host.is_ipv6) defaults["UCX_TCP_AF_PRIO"] = "inet6,inet";
   if (host.ucx_version >= kUcx116) defaults["UCX_TCP_BRIDGE_ENABLE"] = "y";
-  if (!is_tcp_alone) defaults["UCX_MM_ERROR_HANDLING"] = "y";
   return defaults;
 }
 
 }  // namespace
 
-bool SettingsPlan::is_tcp_alone() const { return names_tcp_alone(transports); }
-
-bool SettingsPlan::may_use_rdma() const {
-  return transports.starts_with('^') ||
-         std::ranges::any_of(split_list(transports), [](std::string_view name) {
-           if (name.starts_with('\\')) name.remove_prefix(1);
-           return name == "all" || name == "ib" || name.starts_with("rc") ||
-                  name.starts_with("dc") || name.starts_with("ud");
-         });
-}
-
-SettingsPlan plan_settings(const TransportChoice& choice, const HostFacts& host,
+SettingsPlan plan_settings(const std::string& net_devices, const HostFacts& host,
                            const Variables& inherited) {
   SettingsPlan plan;
-  const auto in_effect = [&](const std::string& name, const std::string& otherwise) {
-    const auto found = inherited.find(name);
-    return found == inherited.end() || plan.ignored.contains(name) ? otherwise : found->second;
-  };
-  plan.uses_all_devices = !names_tcp_alone(choice.transports) ||
-                          parse_bool(in_effect("UCX_CM_USE_ALL_DEVICES", "n")).value_or(false);
   for (const auto& [name, value] : inherited) {
-    const std::string reason = objection(name, value, choice, host, plan.uses_all_devices);
+    const std::string reason = objection(name, value, net_devices, host);
     if (!reason.empty()) plan.ignored[name] = reason;
   }
-  plan.transports = choice.transports.empty() ? in_effect("UCX_TLS", "tcp") : choice.transports;
-  if (!allows_tcp(plan.transports)) plan.transports += ",tcp";
-  plan.net_devices =
-      choice.net_devices.empty()
-          ? in_effect("UCX_NET_DEVICES", default_devices(host, plan.uses_all_devices))
-          : with_listen_interface(choice.net_devices, host);
-  plan.defaults = default_variables(host, plan.is_tcp_alone());
+  const auto variable = inherited.find("UCX_NET_DEVICES");
+  if (!net_devices.empty()) {
+    plan.net_devices = with_listen_interface(net_devices, host);
+  } else if (variable != inherited.end() && !plan.ignored.contains(variable->first)) {
+    plan.net_devices = variable->second;
+  } else {
+    plan.net_devices = default_devices(host);
+  }
+  plan.defaults = default_variables(host);
   return plan;
 }
 

@@ -24,10 +24,6 @@ constexpr size_t kPeersAPeriod = 1000;             // with more, each hears of u
 // Polls for the answer to a message, about 200 us of them.
 constexpr uint32_t kEagerPollsMax = 128;
 
-constexpr Error kOtherDevices{ErrorCode::kInvalid, 0,
-                              "accept: only one side uses more than TCP; give all nodes and "
-                              "directories the same ucx_transports and UCX_CM_USE_ALL_DEVICES"};
-
 constexpr Error kUnusedAddress{ErrorCode::kInvalid, 0,
                                "UCX, which does not use this address; listen on one that `ip "
                                "address` shows on a running interface, outside of 169.254.0.0/16"};
@@ -115,13 +111,10 @@ Result<void> UcxFabric::start() {
   const OwnRoutes routes =
       where ? OwnRoutes(*where, options_.directories, options_.ports) : OwnRoutes();
   const ucx::SettingsPlan plan =
-      ucx::prepare_settings(options_.transport, where, routes.further_interfaces());
-  is_tcp_alone_ = plan.is_tcp_alone();
-  may_use_rdma_ = plan.may_use_rdma();
+      ucx::prepare_settings(options_.net_devices, where, routes.further_interfaces());
   options_.peers_max = peers_that_fit(options_.peers_max);
   gate_ = std::make_unique<ucx::Gate>(ucx::Gate::Terms{options_.secret, options_.ports, routes,
-                                                       options_.connect_timeout_ms / 3 * 2,
-                                                       plan.uses_all_devices});
+                                                       options_.connect_timeout_ms / 3 * 2});
   if (!gate_->works()) return std::unexpected(kBypassed);
   const auto sink = [this](const ucx::ArrivedFrame& frame) { on_frame(frame); };
   OBJ_TRY(worker_, ucx::Worker::create(plan, sink, options_.ports));
@@ -427,10 +420,9 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
   }
   if (!closing_.empty()) drop_drained();
   if (events > 0) return events;
-  // Transports other than TCP are polled in memory, and arming them costs an interrupt.
   if (eager_polls_ > 0) {
     eager_polls_--;
-  } else if (hears_of_fd_ && is_tcp_alone_) {
+  } else if (hears_of_fd_) {
     worker_->arm();
   }
   return 0;
@@ -439,14 +431,14 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
 // Over TCP, whatever is left of a send that UCX took at once makes the descriptor readable.
 bool UcxFabric::rely_on_fd(bool is_polling) {
   hears_of_fd_ = true;
-  polls_after_sends_ = is_polling || !is_tcp_alone_;
+  polls_after_sends_ = is_polling;
   return true;
 }
 
 // A worker that is armed before it is drained must be armed again. After a lone frame over TCP, the
 // descriptor tells whether more has come, which saves a poll for each answer.
 bool UcxFabric::arm() {
-  if (std::exchange(had_lone_frame_, false) && is_tcp_alone_) {
+  if (std::exchange(had_lone_frame_, false)) {
     worker_->assume_drained();
     was_silent_ = true;
   }
@@ -458,11 +450,6 @@ uint32_t UcxFabric::accept_requests() {
   if (listener_ == nullptr) return 0;
   const auto requests = listener_->take_requests();
   for (ucp_conn_request_h request : requests) {
-    if (ucx::Listener::uses_all_devices(request) != worker_->uses_all_devices()) {
-      log::remind(log::Level::kWarn, "peer_refused", {{"error", kOtherDevices}});
-      listener_->reject(request);
-      continue;
-    }
     if (connections_.size() + closing_.size() >= options_.peers_max) {
       log::remind(
           log::Level::kWarn, "peer_rejected",

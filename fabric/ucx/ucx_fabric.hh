@@ -46,7 +46,7 @@ struct UcxFabricOptions {
   // Less if descriptors would not do: UCX takes two a connection, and may have half of what the
   // process may open. Dials to the directory are let through beyond it.
   uint32_t peers_max = 10'000;
-  ucx::TransportChoice transport{};
+  std::string net_devices{};  // with commas; empty: by address and route
   PortRules ports{};
   std::vector<std::string> directories{};  // UCX gets the interfaces that lead there
   // These two outlive the fabric.
@@ -76,8 +76,6 @@ class UcxFabric final : public EventSource {
   const PortRules& port_rules() const { return options_.ports; }
   // That of the options, or what the limit of open files allows.
   uint32_t peers_max() const { return options_.peers_max; }
-  bool is_tcp_alone() const { return is_tcp_alone_; }
-  [[nodiscard]] bool may_use_rdma() const { return may_use_rdma_; }
   // Where the peer was dialled. REQUIRES: we dialled it, and it is not down.
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
   // Who the peer proved to be. Nothing: not up.
@@ -244,8 +242,6 @@ class UcxFabric final : public EventSource {
   bool polls_after_sends_ = true;
   PeerId awaited_ = 0;        // to whom the last message went
   uint32_t eager_polls_ = 0;  // how many more may find nothing before the worker is armed
-  bool is_tcp_alone_ = true;
-  bool may_use_rdma_ = false;
 };
 
 }  // namespace obj

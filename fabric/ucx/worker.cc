@@ -99,7 +99,7 @@ Result<std::unique_ptr<Worker>> Worker::try_create(const SettingsPlan& plan,
 
   ucp_worker_params_t worker_params{};
   worker_params.field_mask = UCP_WORKER_PARAM_FIELD_THREAD_MODE | UCP_WORKER_PARAM_FIELD_CLIENT_ID;
-  worker_params.client_id = kOneDeviceClientId;
+  worker_params.client_id = kClientId;
   worker_params.thread_mode = UCS_THREAD_MODE_SINGLE;
   ucp_worker_h worker = nullptr;
   status = ::ucp_worker_create(context, &worker_params, &worker);
@@ -108,7 +108,6 @@ Result<std::unique_ptr<Worker>> Worker::try_create(const SettingsPlan& plan,
 
   std::unique_ptr<Worker> created(
       new Worker(std::move(owned_context), std::move(owned_worker), sink));
-  created->uses_all_devices_ = plan.uses_all_devices;
   if (const auto attached = created->attach(); !attached) {
     return std::unexpected(attached.error());
   }

@@ -19,9 +19,8 @@ namespace obj::ucx {
 
 inline constexpr unsigned kFrameMessageId = 7;  // of UCX's active messages
 
-// A worker without SettingsPlan::uses_all_devices dials with this UCX client id. UCX aborts such a
-// dialler if a listener that uses all devices accepts it, so the listener checks the id first.
-inline constexpr uint64_t kOneDeviceClientId = 0x6f626a64'00000001;
+// A listener of release 0.5 rejects a dial without this UCX client id before it names its release.
+inline constexpr uint64_t kClientId = 0x6f626a64'00000001;
 
 struct ArrivedFrame {
   ucp_ep_h from;                       // null: the sender did not say, or is gone
@@ -43,7 +42,6 @@ class Worker {
                                                 const PortRules& rules = {});
 
   ucp_worker_h get() const { return worker_.get(); }
-  bool uses_all_devices() const { return uses_all_devices_; }
   // Readable when an armed worker has an event.
   int fd() const { return fd_; }
   // False: nothing happened.
@@ -92,7 +90,6 @@ class Worker {
   ContextHandle context_;
   WorkerHandle worker_;
   const FrameSink sink_;
-  bool uses_all_devices_ = false;
   State state_ = State::kBusy;
   uint64_t polls_ = 0;
   int fd_ = -1;  // the worker's

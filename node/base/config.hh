@@ -65,9 +65,8 @@ struct ClusterConfig {
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
   Secrets secret;
-  uint32_t node_id = 0;        // 0: drawn from the address
-  std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric
-  std::string ucx_transports;  // UCX_TLS; empty: TCP
+  uint32_t node_id = 0;     // 0: drawn from the address
+  std::string net_devices;  // UCX_NET_DEVICES; empty: chosen by the fabric
   Transport transport = Transport::kAuto;
   DirectReadsMode direct_reads = DirectReadsMode::kAll;
   verbs::PortSettings rdma;

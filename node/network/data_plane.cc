@@ -51,7 +51,6 @@ class DataPlane::Impl {
         router_(parts.router),
         ucx_(parts.fabric, parts.source, parts.completions, parts.timers, {.seed = seed}),
         direct_(config, parts, ucx_),
-        is_tcp_alone_(parts.fabric.is_tcp_alone()),
         verbs_timer_(parts.timers, [](uint64_t) {}) {}
 
   std::expected<void, std::string> start_verbs(const ClusterConfig& config,
@@ -96,7 +95,7 @@ class DataPlane::Impl {
       }
       router_.add(std::move(route));
     }
-    if (auto route = direct_.route()) router_.add(std::move(*route));
+    router_.add(direct_.route());
     router_.add(
         {.transport = &ucx_.transport(), .is_lazy = verbs_ != nullptr, .carries_records = true});
   }
@@ -109,7 +108,7 @@ class DataPlane::Impl {
 
   // RDMA takes the cards' own network, whatever address a node has.
   void look_for_tunnel(const std::string& listen) {
-    if (verbs_ == nullptr && (is_tcp_alone_ || verbs::list_devices().empty())) return;
+    if (verbs_ == nullptr) return;
     const auto address = ucx::parse_numeric_address(listen);
     const std::string interface = address ? ucx::interface_of(*address) : "";
     if (!ucx::is_tunnel(interface)) return;
@@ -117,7 +116,7 @@ class DataPlane::Impl {
     log::warn("rdma_bypasses_tunnel",
               {{"interface", interface},
                {"note", "objects travel outside of the tunnel, without its encryption"},
-               {"mend", "set transport = ucx on all nodes, and leave ucx_transports unset"}});
+               {"mend", "set transport = ucx on all nodes"}});
   }
 
   // Other nodes are told why this one cannot be read over verbs.
@@ -143,7 +142,6 @@ class DataPlane::Impl {
   ReadRouter& router_;
   UcxReads ucx_;
   DirectPlane direct_;
-  const bool is_tcp_alone_;                // is all that UCX uses
   Timer verbs_timer_;                      // only ends the sleep; set_time() does the rest
   std::unique_ptr<VerbsReads> verbs_;      // null: not used
   std::unique_ptr<VerbsRefusal> refusal_;  // then
@@ -202,7 +200,7 @@ DirectPlane& DataPlane::direct() { return impl_->direct_; }
 VerbsReads* DataPlane::verbs() { return impl_->verbs_.get(); }
 
 bool DataPlane::reads_over_tcp(SourceNode node) const {
-  if (!impl_->is_tcp_alone_ || impl_->transport_ == Transport::kVerbs) return false;
+  if (impl_->transport_ == Transport::kVerbs) return false;
   return impl_->verbs_ == nullptr ||
          impl_->verbs_->reader().path_state(node) == verbs::PathState::kDown;
 }

@@ -36,7 +36,6 @@ DirectPlane::DirectPlane(const ClusterConfig& config, const DataPlaneParts& part
     : mode_(config.direct_reads),
       fabric_(parts.fabric),
       ucx_(ucx),
-      carries_reads_(parts.fabric.is_tcp_alone()),
       server_(served_memory(parts), {.threads_max = std::max(parts.workers.count(), 1U),
                                      .poll_ns = parts.poll_ns,
                                      .connections_max = served_connections_max()}),
@@ -80,12 +79,11 @@ void DirectPlane::listen(verbs::ClientQueues* queues) {
                     .on_port = std::bind_front(&DirectPlane::on_port, this),
                     .on_peer_down = std::bind_front(&DirectPlane::on_peer_down, this),
                     .awaits = std::bind_front(&direct::Transport::awaits, &transport_)};
-  if (carries_reads_) ports.measure = std::bind_front(&DirectPlane::measure, this);
+  ports.measure = std::bind_front(&DirectPlane::measure, this);
   ucx_.set_direct_ports(std::move(ports));
 }
 
-std::optional<ReadRoute> DirectPlane::route() {
-  if (!carries_reads_) return std::nullopt;
+ReadRoute DirectPlane::route() {
   return ReadRoute{.transport = &transport_,
                    .reaches = [this](SourceNode node) { return transport_.reaches(node); },
                    .bytes_min = ucx::kInlineReadBytesMax + 1};
@@ -106,7 +104,7 @@ void DirectPlane::collect_pins(std::vector<HeldPin>& pins) {
 void DirectPlane::on_port(SourceNode holder, PeerId peer, const ucx::SocketAddress& address) {
   ports_[holder.node] = {holder.incarnation, address};
   if (!waiting_.empty()) timer_.wake();
-  if (peer == 0 || !carries_reads_) return;
+  if (peer == 0) return;
   peers_[holder] = peer;
   transport_.add_holder(holder, address);
 }

@@ -35,8 +35,8 @@ class DirectPlane final : public Readers {
   // Opens the port. If it cannot, that is logged, and others read through UCX.
   // `queues` is null on a node without verbs.
   void listen(verbs::ClientQueues* queues);
-  // The route for the daemon's large reads. Nothing: UCX has something faster than TCP.
-  std::optional<ReadRoute> route();
+  // The route for the daemon's large reads.
+  ReadRoute route();
   void flush() { transport_.flush(); }
 
   // Connects to that holder for a client. `address` is that of its daemon.
@@ -76,7 +76,6 @@ class DirectPlane final : public Readers {
   const DirectReadsMode mode_;
   UcxFabric& fabric_;
   UcxReads& ucx_;
-  const bool carries_reads_;  // of the daemon
   const verbs::ClientQueues* queues_ = nullptr;
   direct::Server server_;
   direct::Connector connector_;

@@ -262,7 +262,6 @@ Json json_of(const LaneReport& report) {
     fallbacks[lanes::kReasonNames.at(i)] = report.fallbacks.at(i);
   return {{"sent", {{"verbs", report.sent_by_rdma}, {"ucx", report.sent_by_ucx}}},
           {"why_off", text_or_null(report.why_off)},
-          {"ucx_may_use_rdma", report.ucx_may_use_rdma},
           {"lanes", report.lanes},
           {"directory_lanes", report.directory_lanes},
           {"in_use", report.in_use},

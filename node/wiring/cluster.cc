@@ -40,8 +40,7 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
   UcxFabricOptions options;
   options.secret = config.secret;
   options.heartbeat_period_ms = config.heartbeat_ms;
-  options.transport.net_devices = config.net_devices;
-  options.transport.transports = config.ucx_transports;
+  options.net_devices = config.net_devices;
   options.ports = config.ports;
   return options;
 }

@@ -29,9 +29,6 @@ inline Flags with_test_transport(Flags flags) {
   if (const char* const transport = std::getenv("OBJ_TEST_TRANSPORT")) {
     flags.insert(flags.begin(), {"--transport", transport});
   }
-  if (const char* const messages = std::getenv("OBJ_TEST_MESSAGES")) {
-    flags.insert(flags.end(), {"--ucx-transports", messages, "--net-devices", "lo,rxe0:1"});
-  }
   return flags;
 }
 

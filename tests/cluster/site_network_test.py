@@ -107,24 +107,14 @@ class SystemUcx(Hosts):
 
     def test_variables_that_cannot_work_are_ignored_and_others_stay(self):
         broken = {"UCX_TLS": "rc,sm,self", "UCX_NET_DEVICES": "mlx5_9:1", "UCX_UNIFIED_MODE": "y",
-                  "UCX_RNDV_THRESH": "no size", "UCX_TCP_SNDBUF": "no size"}
+                  "UCX_RNDV_THRESH": "no size", "UCX_TCP_SNDBUF": "no size",
+                  "UCX_CM_USE_ALL_DEVICES": "y"}
         second = self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462", **broken,
                            UCX_TCP_RCVBUF="1m")
         self.expect_cluster(self.node(1, "10.1.0.1"), second)
         for name in broken:
             self.assertIn(name, events(second, "ucx_variable_ignored"))
         self.assertNotIn("UCX_TCP_RCVBUF", events(second, "ucx_variable_ignored"))
-
-    def test_ucx_transports_works_where_all_have_it(self):
-        self.start(1, [OBJDIR, "--listen", "10.1.0.1:7710", "--ucx-transports", "shm"], {})
-        flags = ("--directory", "10.1.0.1:7710", "--ucx-transports", "tcp, shm")
-        self.expect_cluster(*(self.node(n, f"10.1.0.{n}", *flags) for n in (1, 2)))
-
-    def test_a_node_with_other_transports_is_refused_and_survives(self):
-        first = self.node(1, "10.1.0.1", "--ucx-transports", "tcp,shm")
-        second = self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462")
-        wait_until(lambda: "ucx_transports" in str(second.cluster()["directory_trouble"]))
-        first.wait_for_log("event=peer_refused .*ucx_transports")
 
     def test_a_missing_secret_is_reported_off_loopback_only(self):
         secret = self.enterContext(tempfile.NamedTemporaryFile("w"))

@@ -15,7 +15,7 @@ namespace {
 std::string refusal(const std::string& listen, const std::string& net_devices = "") {
   DirectoryHostOptions options;
   options.fabric.listen = listen;
-  options.fabric.transport.net_devices = net_devices;
+  options.fabric.net_devices = net_devices;
   const auto thread = DirectoryThread::start(options);
   return thread ? "" : thread.error();
 }

@@ -125,27 +125,6 @@ TEST(VerbsCluster, a_direct_read_takes_few_reads_and_doorbells) {
   EXPECT_EQ(std::ranges::min(again).second, 1U);
 }
 
-TEST(VerbsCluster, the_directorys_messages_travel_over_ucx_on_the_device) {
-  const std::string packets = "/sys/class/infiniband/rxe0/ports/1/hw_counters/rcvd_pkts";
-  ::setenv("UCX_IB_GID_INDEX", "0", 1);
-  TestCluster cluster(2, {"--transport", "ucx", "--ucx-transports", "rc_verbs", "--listen",
-                          "10.99.0.1:0", "--net-devices", "rxe0:1"});
-  ::unsetenv("UCX_IB_GID_INDEX");
-  const obj_id id = id_of("a");
-  ASSERT_THAT(put(cluster[0].client, id, "bytes"), Gives(OBJ_OK));
-  obj_presence found{};
-  const auto is_found = [&] {
-    return obj_lookup(cluster[1].client.get(), &id, 1, kPatienceMs, &found) == OBJ_OK &&
-           found.status == OBJ_OK;
-  };
-  ASSERT_TRUE(wait_until(is_found));
-  constexpr uint64_t kLookups = 100;
-  const uint64_t before = number_in(packets);
-  for (uint64_t i = 0; i < kLookups; i++) ASSERT_TRUE(is_found());
-  EXPECT_GE(number_in(packets) - before, 2 * kLookups);
-  expect_content(cluster[1].client, id, "bytes");
-}
-
 TEST(VerbsCluster, reads_ranges_over_verbs_and_keeps_no_copy) {
   TestCluster cluster(2, {"--transport", "verbs"});
   const std::string data = pattern(6'000'000, 3);

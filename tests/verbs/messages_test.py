@@ -128,12 +128,6 @@ class OnMockCards(AnyCards):
             self.assertEqual(status(holder)["cluster"]["traffic"]["ucx"]["sent_bytes"],
                              status(reader)["cluster"]["traffic"]["ucx"]["received_bytes"])
 
-    def test_doctor_warns_of_ucx_on_rdma_alone(self):
-        for transports, verdict in ("rc", "warning"), ("shm", "ok"):
-            with self.subTest(transports), objd.start(
-                    "8M", ucx_transports=transports, rdma_messages="off", **NODE) as store:
-                self.assertEqual(findings(store)["messages"]["verdict"], verdict)
-
     def test_use_rdma_where_locked_memory_is_too_small_for_the_arena(self):
         self.addCleanup(mock_cards.set_conditions, limits_memory=0)
         mock_cards.set_conditions(limits_memory=8 << 20)
@@ -143,9 +137,8 @@ class OnMockCards(AnyCards):
 class OnOneDevice(AnyCards):
     def test_take_hardly_any_tcp_segments(self):
         quiet = {"heartbeat_ms": 5000}
-        for settings in quiet, {**quiet, "net_devices": "lo,rxe0:1", "ucx_transports": "rc"}:
-            with self.subTest(settings), two_nodes(settings, settings) as stores:
-                wait_until(lambda: self.segments_of_a_call(*stores) <= 0.3, PATIENCE_S)
+        with two_nodes(quiet, quiet) as stores:
+            wait_until(lambda: self.segments_of_a_call(*stores) <= 0.3, PATIENCE_S)
         with two_nodes(*[{"rdma_messages": "off"}] * 2) as stores:
             self.assertGreater(self.segments_of_a_call(*stores), 1)
 

@@ -9,18 +9,11 @@
 
 namespace obj {
 
-// They apply to `target`, which must outlive them.
+// It applies to `target`, which must outlive it.
 inline Setting net_devices_setting(std::string& target) {
   return {"net_devices",
           "devices that UCX may use, with commas; empty: chosen by address and route", "",
           [&target](const std::string& value) { return apply_names(value, target); }};
-}
-inline Setting ucx_transports_setting(std::string& target) {
-  return {"ucx_transports", "UCX's transports, the same on all nodes, such as tcp,rc; empty: tcp",
-          "", [&target](const std::string& value) -> Problem {
-            if (value.contains('^')) return "must name the transports to use, without ^";
-            return apply_names(lower_case(value), target);
-          }};
 }
 
 }  // namespace obj

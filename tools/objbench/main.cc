@@ -170,7 +170,7 @@ void add_remote(CLI::App& app, RemoteOptions& options) {
       ->needs(transport);
   command
       ->add_option("--transports", options.transports,
-                   "UCX_TLS of the private nodes and of ucx_perftest: tcp or tcp,shm")
+                   "between the private nodes, and of ucx_perftest: tcp or tcp,shm")
       ->capture_default_str();
   command->add_option("--objd", options.objd, "the daemon to start (default: beside objbench)")
       ->excludes(sockets);
@@ -201,7 +201,7 @@ void add_shuffle(CLI::App& app, ShuffleOptions& options) {
   command->add_option("--timeout", spec.timeout_s, "seconds after which a call counts as hung")
       ->check(CLI::Range(1, 86400))
       ->capture_default_str();
-  command->add_option("--transports", options.transports, "UCX_TLS of the nodes: tcp or tcp,shm")
+  command->add_option("--transports", options.transports, "between the nodes: tcp or tcp,shm")
       ->capture_default_str();
   command->add_option("--directory", options.directory,
                       "a folder on the disk to spill to (default: $TMPDIR or /tmp)");
@@ -231,7 +231,7 @@ void add_cache(CLI::App& app, CacheOptions& options) {
       ->transform(obj::size_argument());
   command->add_option("--size", options.block_bytes, "of a block (default: 64K)")
       ->transform(obj::size_argument());
-  command->add_option("--transports", options.transports, "UCX_TLS of the nodes: tcp or tcp,shm")
+  command->add_option("--transports", options.transports, "between the nodes: tcp or tcp,shm")
       ->capture_default_str();
   command->add_option("--objd", options.objd, "the daemon to start (default: beside objbench)");
   command->add_flag("--json", options.as_json, "the report as one JSON object");

@@ -359,7 +359,6 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);
        }},
       net_devices_setting(cluster.net_devices),
-      ucx_transports_setting(cluster.ucx_transports),
       {"same_host",
        "with transport auto: read from the memory of daemons on this host: auto or off", "auto",
        [&](const std::string& value) {

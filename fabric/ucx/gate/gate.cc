@@ -78,8 +78,7 @@ int Gate::on_accept(int port, sockaddr* peer, socklen_t* size) {
   GateVerdict objection = GateVerdict::kPending;
   if (!terms_.rules.allows(*peer)) {
     objection = GateVerdict::kOtherNetwork;
-  } else if (const SocketAddress own = own_end(fd);
-             !terms_.uses_all_devices && !own.is_loopback() && !has_data_port_at(own)) {
+  } else if (const SocketAddress own = own_end(fd); !own.is_loopback() && !has_data_port_at(own)) {
     objection = GateVerdict::kNoDataPort;
   }
   add(fd, {fd, SocketAddress::of(*peer), ports_.at(port).is_data, terms_.secrets, objection});

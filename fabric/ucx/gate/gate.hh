@@ -33,8 +33,7 @@ class Gate {
     Secrets secrets;
     PortRules rules;
     OwnRoutes routes;
-    uint32_t patience_ms;   // for a handshake
-    bool uses_all_devices;  // see SettingsPlan
+    uint32_t patience_ms;  // for a handshake
   };
 
   explicit Gate(Terms terms);

@@ -9,10 +9,7 @@ namespace obj::settings_plan_test {
 namespace {
 
 ucx::HostFacts host() {
-  return {.listen_interface = "eth0",
-          .interfaces = {"lo", "eth0", "docker0"},
-          .rdma_ports = {"mlx5_0:1"},
-          .ucx_version = 113};
+  return {.listen_interface = "eth0", .interfaces = {"lo", "eth0", "docker0"}, .ucx_version = 113};
 }
 
 bool is_ignored(const std::string& name, const std::string& value,
@@ -20,61 +17,36 @@ bool is_ignored(const std::string& name, const std::string& value,
   return ucx::plan_settings({}, facts, {{name, value}}).ignored.contains(name);
 }
 
-TEST(SettingsPlan, tells_transports_that_use_a_card_from_others) {
-  for (const char* const names : {"rc", "shm,dc_x", "ud_verbs", "all", "^shm"}) {
-    EXPECT_TRUE(ucx::plan_settings({.transports = names}, host(), {}).may_use_rdma()) << names;
-  }
-  for (const char* const names : {"", "shm", "tcp,self,cma"}) {
-    EXPECT_FALSE(ucx::plan_settings({.transports = names}, host(), {}).may_use_rdma()) << names;
-  }
-}
-
 TEST(SettingsPlan, keeps_each_connection_on_its_own_interface_by_default) {
   const auto plan = ucx::plan_settings({}, host(), {});
-  EXPECT_EQ(plan.transports, "tcp");
-  EXPECT_FALSE(plan.uses_all_devices);
   EXPECT_EQ(plan.net_devices, "eth0");
   auto facts = host();
   facts.route_interfaces = {"lo"};
   EXPECT_EQ(ucx::plan_settings({}, facts, {}).net_devices, "eth0,lo");
 }
 
-TEST(SettingsPlan, limits_other_transports_to_the_listen_interface_and_rdma_ports) {
-  auto facts = host();
-  const auto plan = ucx::plan_settings({.transports = "rc"}, facts, {});
-  EXPECT_EQ(plan.transports, "rc,tcp");
-  EXPECT_TRUE(plan.uses_all_devices);
-  EXPECT_EQ(plan.net_devices, "eth0,mlx5_0:1");
-  facts.listen_interface = "lo";
-  EXPECT_EQ(ucx::plan_settings({.transports = "rc"}, facts, {}).net_devices, "");
-}
-
-TEST(SettingsPlan, lets_keys_win_over_variables) {
-  const auto plan = ucx::plan_settings(
-      {.transports = "tcp,shm", .net_devices = "eth0"}, host(),
-      {{"UCX_TLS", "tcp"}, {"UCX_NET_DEVICES", "all"}, {"UCX_CM_USE_ALL_DEVICES", "n"}});
-  EXPECT_EQ(plan.transports, "tcp,shm");
+TEST(SettingsPlan, lets_the_key_win_over_the_variable) {
+  const auto plan = ucx::plan_settings("eth0", host(), {{"UCX_NET_DEVICES", "all"}});
   EXPECT_EQ(plan.net_devices, "eth0");
-  EXPECT_TRUE(plan.uses_all_devices);
-  EXPECT_EQ(plan.ignored.size(), 3u);
+  EXPECT_EQ(plan.ignored.size(), 1u);
 }
 
 TEST(SettingsPlan, adds_the_listen_interface_to_net_devices) {
   const auto devices = [](const char* named) {
-    return ucx::plan_settings({.net_devices = named}, host(), {}).net_devices;
+    return ucx::plan_settings(named, host(), {}).net_devices;
   };
   EXPECT_EQ(devices("docker0"), "docker0,eth0");
-  EXPECT_EQ(devices("mlx5_0:1"), "mlx5_0:1,eth0");
   EXPECT_EQ(devices("eth0,lo"), "eth0,lo");
   EXPECT_EQ(devices("misspelt0"), "misspelt0");
 }
 
 TEST(SettingsPlan, ignores_variables_that_cannot_work) {
-  for (const char* transports : {"rc,sm,self", "^tcp", "", "tcp,sm"}) {
+  for (const char* transports : {"rc,sm,self", "^tcp", "^ud", "tcp,sm"}) {
     EXPECT_TRUE(is_ignored("UCX_TLS", transports)) << transports;
   }
   EXPECT_TRUE(is_ignored("UCX_NET_DEVICES", "mlx5_0:1,docker0"));
   EXPECT_TRUE(is_ignored("UCX_PROTO_ENABLE", "yes"));
+  EXPECT_TRUE(is_ignored("UCX_CM_USE_ALL_DEVICES", "y"));
   EXPECT_TRUE(is_ignored("UCX_UNIFIED_MODE", "y"));
   EXPECT_TRUE(is_ignored("UCX_TCP_TX_SEG_SIZE", "1m"));
   EXPECT_TRUE(is_ignored("UCX_SOCKADDR_TLS_PRIORITY", "rdmacm"));
@@ -83,14 +55,12 @@ TEST(SettingsPlan, ignores_variables_that_cannot_work) {
 
 TEST(SettingsPlan, keeps_variables_that_work) {
   const auto plan = ucx::plan_settings({}, host(),
-                                       {{"UCX_CM_USE_ALL_DEVICES", "y"},
-                                        {"UCX_TLS", "^ud"},
+                                       {{"UCX_CM_USE_ALL_DEVICES", "n"},
+                                        {"UCX_TLS", "tcp,self"},
                                         {"UCX_NET_DEVICES", "mlx5_0:1,eth0"},
                                         {"UCX_SOCKADDR_TLS_PRIORITY", "rdmacm,tcp"},
                                         {"UCX_TCP_PUT_ENABLE", "y"}});
   EXPECT_TRUE(plan.ignored.empty());
-  EXPECT_EQ(plan.transports, "^ud");
-  EXPECT_FALSE(plan.is_tcp_alone());
   EXPECT_EQ(plan.net_devices, "mlx5_0:1,eth0");
 }
 

@@ -44,9 +44,6 @@ ObjdirProcess::ObjdirProcess(const std::vector<std::string>& flags)
            address_, "--secret-file", dir_.file("secret"),      "--log-level",
            "error"};
   argv_.insert(argv_.end(), flags.begin(), flags.end());
-  if (const char* const messages = std::getenv("OBJ_TEST_MESSAGES")) {  // as the nodes have it
-    argv_.insert(argv_.end(), {"--ucx-transports", messages, "--net-devices", "lo,rxe0:1"});
-  }
   restart();
 }
 

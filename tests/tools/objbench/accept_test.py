@@ -180,8 +180,6 @@ class OnCards(Job):
         for host in self.report("passed")["hosts"]:
             self.expect_measured(host)
             self.expect_transfers(host, "verbs")
-            self.assertIn("failure", host["transfers_with_rc"])
-        self.assertFalse(self.report("passed")["messages_over_rdma"]["turn_on"])
         for row in "messages over TCP", "messages by RDMA", r"rail mock0:1 +[\d.]+ GB/s":
             self.assertRegex(output, row + r" +[\d.]+ us")
 

@@ -22,8 +22,6 @@ namespace {
 constexpr const char* kHowToStart =
     "start it on two or more hosts, as in `mpirun --host a,b objrun objbench accept`";
 // For the members of the report that programs for release 0.4 read.
-constexpr const char* kNoTrialOfRc =
-    "ucx_transports = rc is not tried, because objd sends messages by RDMA without it";
 constexpr uint64_t kAcceptObjectBytesMin = 2 << 20;
 // The first notes may travel before the queue pairs are connected.
 constexpr double kVerbsShareMin = 0.99;
@@ -151,7 +149,6 @@ class Acceptance {
     OBJ_DO(check_transport());
     OBJ_DO(keep("transfers", run_trial(ring_)));
     check_transfers(part_["transfers"]);
-    part_["transfers_with_rc"] = {{"failure", kNoTrialOfRc}};
     return {};
   }
 
@@ -270,7 +267,6 @@ class Acceptance {
                           {"verdict", verdict},
                           {"failures", failures_},
                           {"hosts", hosts}};
-    report["messages_over_rdma"] = {{"turn_on", false}, {"why", kNoTrialOfRc}};
     std::ofstream file(options_.report);
     file << without_passwords(json_text(report, 1)) << '\n';
     file.close();

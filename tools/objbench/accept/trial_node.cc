@@ -15,9 +15,10 @@ namespace {
 
 bool is_network_setting(std::string_view key) {
   constexpr std::array kOthers{
-      "allowed_networks",  "direct_reads", "heartbeat_ms",  "max_bytes_in_flight", "net_devices",
-      "object_chunk_size", "poll_us",      "port_range",    "pull_timeout_ms",     "same_host",
-      "secret_file",       "transport",    "ucx_transports"};
+      "allowed_networks", "direct_reads",      "heartbeat_ms", "max_bytes_in_flight",
+      "net_devices",      "object_chunk_size", "poll_us",      "port_range",
+      "pull_timeout_ms",  "same_host",         "secret_file",  "transport",
+  };
   return key.starts_with("rdma_") || std::ranges::count(kOthers, key) > 0;
 }
 

@@ -28,14 +28,10 @@ PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size
                               .directory = fmt::format("{}/node{}", options.directory, index + 1),
                               .memory_bytes = options.memory_bytes,
                               .objects_max = options.objects_max,
-                              .arguments = {"--listen", any_port},
-                              .environment = {"UCX_TLS=" + options.transports}};
+                              .arguments = {"--listen", any_port}};
   // Nodes that have TCP alone stand for nodes of several hosts.
   if (options.transports == "tcp") {
     node.arguments.insert(node.arguments.end(), {"--same-host", "off"});
-  } else {
-    // Not --ucx-transports: --objd may name a build without that flag.
-    node.environment.emplace_back("UCX_CM_USE_ALL_DEVICES=y");
   }
   if (!options.storage.empty()) {
     const std::string folder = fmt::format("{}/node{}", options.storage, index + 1);

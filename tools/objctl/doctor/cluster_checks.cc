@@ -98,12 +98,6 @@ void add_direct_finding(const DirectFact& direct, std::vector<Finding>& findings
 }
 
 Finding messages_finding(const MessageFact& messages) {
-  if (messages.ucx_may_use_rdma) {
-    return {
-        "messages", Verdict::kWarning,
-        "ucx_transports lets UCX send messages by RDMA, and UCX aborts objd when a card fails",
-        "ucx_transports =   # on all stopped nodes and directories; objd's own lanes survive that"};
-  }
   if (!messages.why_off.empty()) {
     return {"messages", Verdict::kOk, "messages use TCP: " + messages.why_off, ""};
   }

@@ -203,7 +203,6 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                  .are_set_ups_failing = field(cluster, "direct", "set_ups_failing") == true},
       .messages = {.is_known = field(cluster, "messages").is_object(),
                    .why_off = text(field(cluster, "messages", "why_off")),
-                   .ucx_may_use_rdma = field(cluster, "messages", "ucx_may_use_rdma") == true,
                    .sent_by_rdma = count(field(field(cluster, "messages"), "sent", "verbs")),
                    .sent_by_ucx = count(field(field(cluster, "messages"), "sent", "ucx")),
                    .fallen_back = count(field(cluster, "messages", "fallen_back")),

@@ -86,7 +86,6 @@ struct DirectFact {
 struct MessageFact {
   bool is_known = false;  // objd has release 0.5 or later
   std::string why_off{};
-  bool ucx_may_use_rdma = false;
   uint64_t sent_by_rdma = 0;
   uint64_t sent_by_ucx = 0;
   uint64_t fallen_back = 0;  // connections

@@ -145,7 +145,7 @@ Finding check_transports(const MachineFacts& facts) {
     return {"transports", Verdict::kWarning,
             "objd listens on the tunnel " + facts.bypassed_tunnel +
                 ", but RDMA bypasses it, so objects travel without its encryption",
-            "transport = ucx   # in objd.conf of all nodes, and leave ucx_transports unset"};
+            "transport = ucx   # in objd.conf of all nodes"};
   }
   // There is a card, and objd says why it does without.
   const bool is_downgrade =

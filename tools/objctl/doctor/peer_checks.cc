@@ -72,7 +72,7 @@ Finding handshake_problem(const std::string& address, const std::string& text) {
             std::string("check `listen` of that node and `net_devices`; ") + kOpenDataPorts};
   }
   return {"connect", Verdict::kProblem, address + ": " + text,
-          "objctl status   # on both nodes: compare version, listen, ucx_transports, net_devices"};
+          "objctl status   # on both nodes: compare version, listen, net_devices"};
 }
 
 Finding connect_problem_of(const std::string& address, const Json& failure) {

@@ -294,9 +294,7 @@ constexpr std::array<FieldMetric, 9> kDirectMetrics = {{
      "1 if a client has failed at that repeatedly in the last two minutes, else 0."},
 }};
 
-constexpr std::array<FieldMetric, 5> kMessageMetrics = {{
-    {"ucx_may_use_rdma", "objd_cluster_messages_ucx_may_use_rdma",
-     "1 if ucx_transports names a transport that uses RDMA."},
+constexpr std::array<FieldMetric, 4> kMessageMetrics = {{
     {"lanes", "objd_cluster_messages_lanes", "Queue pairs for messages."},
     {"directory_lanes", "objd_cluster_messages_directory_lanes", "Those that lead to directories."},
     {"in_use", "objd_cluster_messages_in_use", "Connections whose messages leave by RDMA."},
