@@ -3,12 +3,14 @@
 // takes.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "base/object_id.hh"
 #include "base/os/unique_fd.hh"
 #include "base/parse.hh"
 #include "tools/objrun/job.hh"
+#include "tools/objrun/meeting_key.hh"
 #include "tools/objrun/options.hh"
 #include "tools/objrun/process.hh"
 #include "tools/outcome.hh"
@@ -29,7 +31,8 @@ struct Launch {
   LauncherProcess launcher;
   // Names the launcher if that is torchrun's agent, which may start its ranks again.
   std::string agent = {};
-  bool may_grow = false;  // the agent's job may get further hosts
+  bool may_grow = false;               // the agent's job may get further hosts
+  std::optional<MeetingKey> key = {};  // with --coordinator
 
   bool is_guest() const { return options.mode == Options::Mode::kJoin; }
   bool may_restart() const { return !is_guest() && !(agent + options.name).empty(); }

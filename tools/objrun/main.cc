@@ -197,15 +197,13 @@ std::string run_attached(const Options& options) {
 // Returns only on failure.
 std::string run(const Options& options) {
   if (options.mode == Options::Mode::kAttach) return run_attached(options);
-  if (options.has_coordinator()) {
-    const auto key = MeetingKey::from_environment();
-    if (!key) return key.error();
-    if (options.mode == Options::Mode::kJoin && !key->is_secret()) {
-      return "--join with --coordinator needs OBJRUN_SECRET, here and in the job";
-    }
-  }
-  const auto launch = describe_launch(options);
+  auto launch = describe_launch(options);
   if (!launch) return launch.error();
+  if (options.has_coordinator()) {
+    const auto key = MeetingKey::of_user();
+    if (!key) return key.error();
+    launch->key = *key;
+  }
   export_rank(launch->job);
   return run_wrapped(*launch);
 }

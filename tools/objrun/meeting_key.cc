@@ -10,11 +10,11 @@
 #include <string_view>
 
 #include "base/parse.hh"
+#include "base/shell_word.hh"
+#include "tools/secret_file.hh"
 
 namespace objrun {
 namespace {
-
-constexpr size_t kKeyBytesMin = 16;
 
 using SecretBytes = std::array<unsigned char, 32>;
 
@@ -30,16 +30,28 @@ std::string hex_of(const SecretBytes& bytes) {
 
 }  // namespace
 
-Outcome<MeetingKey> MeetingKey::from_environment() {
+Outcome<MeetingKey> MeetingKey::of_user() {
   const char* const variable = std::getenv("OBJRUN_SECRET");
-  if (variable == nullptr) return MeetingKey("");
+  if (variable == nullptr) {
+    const std::string file = obj::default_secret_path();
+    const auto key = obj::read_or_make_secret(file);
+    if (key) return MeetingKey(std::string(obj::trimmed(*key)), file);
+    return std::unexpected("--coordinator needs OBJRUN_SECRET or a secret file, and " +
+                           obj::shell_word(file) + " " + key.error());
+  }
   // A value that was read from a file often ends in a line break.
   std::string key(obj::trimmed(variable));
-  if (key.size() < kKeyBytesMin) {
+  if (key.size() < obj::kSecretBytesMin) {
     return std::unexpected(
         "OBJRUN_SECRET must have at least 16 characters; 'openssl rand -hex 32' makes one");
   }
-  return MeetingKey(std::move(key));
+  return MeetingKey(std::move(key), "");
+}
+
+std::string MeetingKey::how_to_share() const {
+  if (file_.empty()) return "All hosts need the same OBJRUN_SECRET";
+  return "All hosts need the same secret: copy the coordinator's secret file to " +
+         obj::shell_word(file_) + " here, or set OBJRUN_SECRET on all";
 }
 
 Outcome<std::string> MeetingKey::derive(const std::string& text) const {

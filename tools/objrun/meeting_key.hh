@@ -9,14 +9,16 @@
 
 namespace objrun {
 
-// The user's OBJRUN_SECRET, from which each host derives what a rendezvous entry would tell it.
-// Without that variable the key is empty, and anyone can derive the same.
+// The user's secret, from which each host derives what a rendezvous entry would tell it. A daemon
+// with the same secret thus admits none of the job's daemons.
 class MeetingKey {
  public:
-  // Fails if the variable is so short that it could be guessed from a token.
-  static Outcome<MeetingKey> from_environment();
+  // Takes OBJRUN_SECRET, or else the default secret file, which it makes if it is missing. Fails
+  // if the secret is so short that it could be guessed from a token.
+  static Outcome<MeetingKey> of_user();
 
-  bool is_secret() const { return !key_.empty(); }
+  // Tells a user whose host was not admitted how it gets the coordinator's key.
+  std::string how_to_share() const;
 
   // What both ends of a connection to the coordinator prove. It never crosses the network.
   Outcome<std::string> port_secret() const { return derive("port"); }
@@ -28,10 +30,11 @@ class MeetingKey {
   Outcome<std::string> secret(const std::string& salt) const { return derive("secret " + salt); }
 
  private:
-  explicit MeetingKey(std::string key) : key_(std::move(key)) {}
+  MeetingKey(std::string key, std::string file) : key_(std::move(key)), file_(std::move(file)) {}
   Outcome<std::string> derive(const std::string& text) const;
 
   std::string key_;
+  std::string file_;  // empty: the key is from the variable
 };
 
 // 64 random hex digits.

@@ -96,10 +96,10 @@ Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns
 Outcome<bool> Membership::meet(uint64_t deadline_ns, uint64_t ready_deadline_ns,
                                const std::function<bool()>& is_wanted) {
   const Options& options = launch_.options;
-  OBJ_TRY(const MeetingKey key, MeetingKey::from_environment());
+  const MeetingKey& key = *launch_.key;
   OBJ_TRY(invitation_.token, key.token(options.name.empty() ? launch_.job.id : options.name));
   OBJ_TRY(port_secret_, key.port_secret());
-  refuses_guests_ = options.name.empty() || !key.is_secret();
+  refuses_guests_ = options.name.empty();
   if (!options.interface.empty()) {
     OBJ_TRY(address_, choose_address(host_addresses(false), options.interface));
   }
@@ -144,10 +144,14 @@ Outcome<bool> Membership::try_to_meet(uint64_t deadline_ns, uint64_t ready_deadl
     const uint64_t soon_ns = obj::deadline_after_ms(obj::monotonic_ns(), kMeetingConnectMs);
     const auto entered = enter(invitation_, soon_ns, deadline_ns);
     if (entered) return true;
+    // The coordinator gives up and closes its port at about the time at which this host does.
+    if (entered.error() != kNoAnswer && was_refused_) return false;
+    was_refused_ = entered.error() == kNoAnswer;
     failed_attempt_ =
-        entered.error() == kNoAnswer
-            ? "it does not admit this host. Another job or program has that port, or the hosts "
-              "differ in OBJRUN_SECRET, --job, --ranks or the release of objrun"
+        was_refused_
+            ? "it does not admit this host. " + launch_.key->how_to_share() +
+                  ". Otherwise another job or program has that port, or the hosts differ in "
+                  "--job, --ranks or the release of objrun"
             : entered.error() + ". It must be one of the job's hosts, and have that address itself";
     return false;
   });
@@ -261,10 +265,7 @@ void Membership::serve(uint64_t now_ns) {
 void Membership::invite_new_hosts() {
   const std::string& called = coordinator_->called_launch();
   if (!called.empty() && refuses_guests_) {
-    const std::string& name = launch_.options.name;
-    const auto key = MeetingKey::from_environment();
-    if (!key) return;
-    coordinator_->set_token(key->token(name.empty() ? called : name).value_or(invitation_.token));
+    coordinator_->set_token(launch_.key->token(called).value_or(invitation_.token));
     if (listener_.get() >= 0) return;
     auto listener = listen_on_endpoint(meeting_place_).value_or(std::nullopt);
     if (listener) listener_ = std::move(*listener);

@@ -91,6 +91,7 @@ class Membership {
   std::string port_secret_;  // with --coordinator; otherwise the invitation's secret serves
   std::string address_;
   std::string failed_attempt_;
+  bool was_refused_ = false;  // by the port of --coordinator
   std::optional<Channel> upstream_;
 
   // Only on the leading host.
@@ -103,7 +104,7 @@ class Membership {
   std::string store_entry_;  // that this host has written for a roll call
   bool is_superseded_ = false;
   bool invites_guests_ = false;
-  bool refuses_guests_ = false;  // the token is no secret, or no guest could know it
+  bool refuses_guests_ = false;  // with --coordinator, if the job has no name
   uint64_t refreshed_ns_ = 0;
 };
 

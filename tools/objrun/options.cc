@@ -168,8 +168,8 @@ Options:
   --attach             start nothing, and use the machine's own objd
   --rendezvous FOLDER  a folder that all hosts share (default: ~/.cache)
   --coordinator HOST:PORT
-                       where the hosts meet if they share no folder. Anyone who reaches
-                       it can join a job that is starting, unless OBJRUN_SECRET is set
+                       where the hosts meet if they share no folder. They need the same
+                       OBJRUN_SECRET, or else the same ~/.config/objd/secret
   --rank N|VARIABLE    under an unknown launcher: this process's rank, from 0
   --ranks N|VARIABLE   the number of the job's ranks
   --local-ranks N|VARIABLE

@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <sstream>
 
-#include "tools/objrun/process.hh"
+#include "base/os/small_file.hh"
 
 namespace objrun {
 namespace {
@@ -84,7 +84,11 @@ Outcome<bool> Rendezvous::claim(const std::string& entry, const Invitation& invi
 std::optional<Invitation> Rendezvous::read(const std::string& entry) const {
   // Opening the folder makes an NFS client forget that the entry was missing.
   const obj::UniqueFd folder(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  const std::string text = read_file(path_of(entry));
+  const obj::UniqueFd file(::openat(folder.get(), entry.c_str(), O_RDONLY | O_CLOEXEC));
+  // Whoever may write in the base can put a folder of their own in the place of ours.
+  struct stat about{};
+  if (::fstat(file.get(), &about) != 0 || about.st_uid != ::geteuid()) return std::nullopt;
+  const std::string text = obj::read_small_file(file.get()).value_or("");
   if (!text.ends_with('\n')) return std::nullopt;
   Invitation invitation;
   std::istringstream(text) >> invitation.coordinator.address >> invitation.coordinator.port >>

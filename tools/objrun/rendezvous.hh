@@ -37,7 +37,7 @@ class Rendezvous {
   // Creates the entry. False if it exists: exactly one of all callers gets true.
   Outcome<bool> claim(const std::string& entry, const Invitation& invitation) const;
 
-  // Empty if the entry is missing, or not completely written yet.
+  // Empty if the entry is missing, another user's, or not completely written yet.
   std::optional<Invitation> read(const std::string& entry) const;
 
   void rename(const std::string& entry, const std::string& new_name) const;

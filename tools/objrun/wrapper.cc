@@ -128,7 +128,7 @@ Outcome<Admission> await_store(const Launch& launch, bool is_apart) {
   const std::string text = "no job named '" + launch.options.name + "' was reached" + waited +
                            "; start it with --job " + launch.options.name;
   if (launch.options.has_coordinator()) {
-    return std::unexpected(text + ", and with the same --coordinator and OBJRUN_SECRET");
+    return std::unexpected(text + " and the same --coordinator. " + launch.key->how_to_share());
   }
   const auto folder = Rendezvous::open(launch.options.rendezvous);
   return std::unexpected(

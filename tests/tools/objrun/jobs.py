@@ -110,6 +110,7 @@ class JobTest(unittest.TestCase):
                     or name in ("OBJD_TRANSPORT_TRACE", "OBJD_RDMA_WAIT_MS")}
         self.env.update(
             HOME=str(self.folder), TMPDIR=str(self.folder), OBJ_TEST_JOB=str(self.folder),
+            XDG_CONFIG_HOME=f"{self.folder}/.config", XDG_STATE_HOME=f"{self.folder}/.local/state",
             PATH=f"{BUILD}/tools/objrun:{BUILD}/tools/objctl:/run/bin:{os.environ['PATH']}",
             OMPI_ALLOW_RUN_AS_ROOT="1", OMPI_ALLOW_RUN_AS_ROOT_CONFIRM="1",
             OMPI_MCA_rmaps_base_oversubscribe="1", OMPI_MCA_mpi_yield_when_idle="1",

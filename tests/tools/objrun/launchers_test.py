@@ -4,6 +4,7 @@
 No launcher runs: the tests start the ranks, on hosts that are namespaces of this test.
 """
 import json
+import os
 import shlex
 
 import jobs
@@ -61,7 +62,7 @@ def heterogeneous_step(rank, _):
 
 
 def pod(rank, _):
-    """Shares no home folder."""
+    """Shares no home folder, but has the same secret file."""
     return f"JOB_COMPLETION_INDEX={rank} HOME=/dev/null"
 
 
@@ -138,6 +139,40 @@ class Launchers(jobs.JobTest):
         self.finish(first)
         self.await_clean()
 
+    def test_a_host_with_another_secret_file_is_told_which_one_to_copy(self):
+        arguments = f"{SMALL} --ranks 2 --coordinator host1:7700"
+        first = self.start(f"on host1 objrun --rank 0 {arguments} true")
+        wait_until(lambda: self.pids("objd"))
+        second = f"on host2 env XDG_CONFIG_HOME={self.folder}/other objrun --rank 1 {arguments}"
+        file = self.folder / "other/objd/secret"
+        self.assertIn(f"secret file to {file} ", self.run_job(f"{second} --timeout 1 true", 125))
+        file.write_text("too short\n")
+        self.assertIn("16 bytes", self.run_job(f"{second} true", 125))
+        file.write_text((self.folder / ".config/objd/secret").read_text())
+        self.run_job(f"{second} true")
+        self.finish(first)
+        self.await_clean()
+
+    def test_a_refused_host_keeps_the_reason_when_the_coordinator_gives_up(self):
+        arguments = f"{SMALL} --ranks 2 --coordinator host1:7700"
+        second = self.start(f"on host2 env {SECRET} objrun --rank 1 --timeout 10 {arguments} true")
+        self.run_job(f"on host1 objrun --rank 0 --timeout 2 {arguments} true", 125)
+        self.assertIn("the same OBJRUN_SECRET", self.finish(second, 125))
+        self.await_clean()
+
+    def test_a_guest_follows_no_rendezvous_entry_of_another_user(self):
+        job = self.start(f"on host1 objrun {SMALL} --job heat {self.script('await go')}")
+        entry = self.folder / f".cache/objrun-{os.geteuid()}/job-heat"
+        wait_until(entry.exists)
+        guest = f"on host2 objrun {SMALL} --join heat"
+        os.chown(entry, 64001, -1)
+        self.assertIn("no job named", self.run_job(f"{guest} --timeout 3 true", 125))
+        os.chown(entry, os.geteuid(), -1)
+        self.run_job(f"{guest} true")
+        self.touch("go")
+        self.finish(job)
+        self.await_clean()
+
     def test_strangers_neither_join_nor_keep_a_host_out_and_its_ports_are_closed(self):
         arguments = f"{SMALL} --ranks 2 --coordinator host1:7700 --job heat"
         first = self.start(f"on host1 env {SECRET} objrun --rank 0 {arguments} true")
@@ -157,8 +192,8 @@ class Launchers(jobs.JobTest):
             f"{meeting} --job heat {self.script(EXCHANGE + '; await joined')}", SECRET))
         self.assertEqual(self.finish(guest), "host2\n")
 
-    def test_the_coordinators_port_closes_when_a_job_without_a_secret_starts(self):
-        ranks = self.start_pods("--coordinator host1:7700 --job heat "
+    def test_the_coordinators_port_closes_when_a_job_without_a_name_starts(self):
+        ranks = self.start_pods("--coordinator host1:7700 "
                                 f"{self.script('touch ready$rank; await go; ' + EXCHANGE)}")
         self.await_files("ready0", "ready1", "ready2")
         self.assertEqual(self.run_job("on host1 ss -Hltn sport = :7700"), "")
@@ -178,8 +213,10 @@ class Launchers(jobs.JobTest):
                 ("RANK=0 WORLD_SIZE=2 objrun true", "name it with --job"),
                 ("objrun torchrun --nnodes 2 train.py", "--no-python objrun"),
                 ("objrun --coordinator host1:7700 true", "give --rank and --ranks"),
-                ("objrun --coordinator host1:7700 --join a true", "needs OBJRUN_SECRET"),
-                ("OBJRUN_SECRET=a objrun --coordinator host1:7700 true", "16 characters"),
+                ("objrun --coordinator host1:7700 --join a --timeout 1 true", "objd/secret"),
+                ("XDG_CONFIG_HOME=/dev/null objrun --coordinator host1:7700 --ranks 1 true",
+                 "needs OBJRUN_SECRET or a secret file"),
+                ("OBJRUN_SECRET=a objrun --coordinator host1:7700 --ranks 1 true", "16 characters"),
                 ("objrun --coordinator host1:7700 --rank 1 --ranks 2 --timeout 1 true",
                  "coordinator at host1 port 7700 within 1 s: Connection refused")):
             self.assertIn(message, self.run_job(f"env {command}", 125))
