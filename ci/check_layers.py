@@ -108,6 +108,7 @@ MAY_INCLUDE = {
     # Sizes the arena by the cgroup limits that objd itself reads.
     # Its coordinator's port has the daemons' handshake.
     "tools/objrun": [*TOOLS, "store/host/system_memory.hh", "fabric/ucx/gate/gate_handshake.hh"],
+    "tools/objrun/state_folder.cc": ["tools/objrun", "node/storage/spill_entries.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client",
               "tests/cards/mock_cards.h"],

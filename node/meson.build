@@ -11,8 +11,14 @@ process_memory_lib = static_library('process_memory',
   dependencies: [base_dep, store_dep])
 process_memory_dep = declare_dependency(link_with: process_memory_lib, dependencies: store_dep)
 
+# objrun reads that setting too.
+spill_entries_dep = declare_dependency(link_with: static_library('spill_entries',
+  'storage/spill_entries.cc',
+  dependencies: base_dep))
+
 node_parts = [base_dep, log_dep, store_dep, pull_dep, directory_dep, spill_dep, spill_s3_dep, ucx_dep,
-              direct_dep, verbs_dep, shm_dep, read_router_dep, late_parts_dep, process_memory_dep]
+              direct_dep, verbs_dep, shm_dep, read_router_dep, late_parts_dep, process_memory_dep,
+              spill_entries_dep]
 # Where only objd links this library, its ordinary object code would be optimised for nobody.
 is_only_lto = hot_args != [] and (is_wheel or not (get_option('tests') or get_option('benchmarks')))
 node_args = hot_args + (is_only_lto ? ['-fno-fat-lto-objects'] : [])
@@ -126,7 +132,6 @@ node_lib = static_library('node',
   'storage/removal_sync.cc',
   'storage/restorer.cc',
   'storage/scrubber.cc',
-  'storage/spill_entries.cc',
   'storage/spilled_objects.cc',
   'storage/spiller.cc',
   'storage/storage.cc',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-objrun_deps = [obj_dep, tools_dep, store_dep, json, handshake_dep, dependency('dl')]
+objrun_deps = [obj_dep, tools_dep, store_dep, json, handshake_dep, spill_entries_dep, dependency('dl')]
 objrun_lib = static_library('objrun',
   'channel.cc',
   'coordinator.cc',
@@ -16,6 +16,7 @@ objrun_lib = static_library('objrun',
   'program.cc',
   'rendezvous.cc',
   'scratch_folder.cc',
+  'state_folder.cc',
   'supervisor.cc',
   'wrapper.cc',
   override_options: cold_options,

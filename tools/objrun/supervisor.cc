@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 
 #include "base/clock.hh"
@@ -21,6 +22,7 @@
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/membership.hh"
 #include "tools/objrun/scratch_folder.hh"
+#include "tools/objrun/state_folder.hh"
 
 namespace objrun {
 namespace {
@@ -322,7 +324,8 @@ class Supervisor {
     }
     daemon_.stop(0);
     if (!keeps_records) {
-      for (const char* state : {".journal", ".decisions"}) ::unlink((plan.socket + state).c_str());
+      std::error_code ignored;
+      std::filesystem::remove_all(path_of("state"), ignored);
       spill_folders_.clear();
     }
     return run_daemon();
@@ -337,6 +340,7 @@ class Supervisor {
     }
     DaemonPlan plan = plan_;
     for (const ScratchFolder& folder : spill_folders_) plan.spill_folders.push_back(folder.path());
+    OBJ_TRY(plan.settings["state_directory"], make_state_folder(plan, path_of("state")));
     OBJ_TRY(const auto arguments, daemon_arguments(plan));
     return daemon_.start(arguments, path_of("objd.log"), path_of("warning"));
   }

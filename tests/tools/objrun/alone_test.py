@@ -41,6 +41,26 @@ class Alone(jobs.JobTest):
         self.assertEqual(self.finish(job, 7, "typed"), "typed\n--memory\n")
         self.expect_clean_now()
 
+    def test_the_state_is_the_jobs_own(self):
+        self.env["STATE_DIRECTORY"] = str(self.folder)  # as in a service that starts jobs
+        folder = self.status(SMALL)["config"]["state_directory"]["value"]
+        self.assertRegex(folder, f"^{self.folder}/objrun-.*/state$")
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_the_state_lasts_as_long_as_the_users_storage(self):
+        for name, option, place in ("own", "", ""), ("shared", "?shared=true", "state-1"):
+            with self.subTest(name):
+                disk = self.folder / name
+                disk.mkdir()
+                options = (f"{SMALL} --set local_fs_capacity_threshold=1 "
+                           f"--set 'spill_directory={disk}{option}'")
+                self.run_job(f"objrun {options} " + str(self.script(
+                    "objctl scope create models --lasting --quota 7M; "
+                    "echo data | objctl put - --name a --scope models --durable")))
+                self.assertEqual(self.status(options)["config"]["state_directory"]["value"],
+                                 str(disk / place))
+                self.assertEqual(self.run_job(f"objrun {options} {self.script('get a')}"), "data\n")
+
     def test_descriptors_and_signal_state_are_inherited_unchanged(self):
         (self.folder / "show").write_text(
             "ls /proc/$$/fd; exec grep -E 'Sig(Blk|Ign)' /proc/self/status")
