@@ -27,6 +27,23 @@ test_main_dep = declare_dependency(
 gtest_programs = []
 with_threads = {'suite': ['unit', 'threads']}
 
+# A test that uses counts.hh or support/counts.py runs a second time as counts/FOLDER/NAME, in the
+# suite counts. A test of gtest_programs is named here. Any other adds its name, its command and
+# its keyword arguments of test() to counted_tests.
+counted_gtests = [
+  'client/completion_fd',
+  'client/looking',
+  'client/waiting',
+  'cluster/broadcast',
+  'cluster/faults',
+  'cluster/same_host',
+  'loopback/directory',
+  'loopback/full_arena',
+  'loopback/waiting',
+  'store/only_copies',
+]
+counted_tests = []
+
 # Keyword arguments of test() for a Python script that uses support/.
 support_env = environment({'PYTHONPATH': meson.current_source_dir()})
 foreach program : ['objd', 'objctl', 'objdir']
@@ -53,11 +70,22 @@ foreach entry : gtest_programs
     dependencies: [test_deps, test_main_dep, entry['dependencies']])
   foreach name : entry['tests']
     test_name = entry['folder'] / name
-    test(test_name, program, args: '--file=' + test_name, protocol: 'gtest',
-      kwargs: entry['options'] + entry.get('options_of', {}).get(name, {}))
+    options = entry['options'] + entry.get('options_of', {}).get(name, {}) + {'protocol': 'gtest'}
+    test(test_name, program, args: '--file=' + test_name, kwargs: options)
+    if test_name in counted_gtests
+      counted_tests += {'name': test_name, 'command': [program, '--file=' + test_name], 'options': options}
+    endif
   endforeach
   if entry['folder'] == 'base'
     test('meta/file_filter', python, args: [files('meta/file_filter_test.py'), program, test_names],
       suite: 'unit')
   endif
 endforeach
+
+env_program = find_program('env')
+foreach entry : counted_tests
+  test('counts' / entry['name'], env_program, args: ['OBJ_TEST_COUNTS=1', entry['command']],
+    kwargs: entry['options'] + {'suite': 'counts', 'is_parallel': false})
+endforeach
+test('meta/counts', python, args: [files('meta/counts_test.py'), meson.project_build_root()], suite: 'unit')
+add_test_setup('default', exclude_suites: 'counts', is_default: true)

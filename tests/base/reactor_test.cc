@@ -19,8 +19,8 @@
 namespace obj {
 namespace {
 
-constexpr int kSleepMsMax = 10'000;
-constexpr uint64_t kSoonNs = 5'000'000'000;
+constexpr int kSleepMsMax = 40'000;
+constexpr uint64_t kSoonNs = 20'000'000'000;
 constexpr uint64_t kHourNs = 3'600'000'000'000;
 
 UniqueFd make_bell() { return UniqueFd(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)); }

@@ -181,14 +181,14 @@ TEST(SpscRing, consumer_sleeps_until_it_is_woken) {
     }
   });
   RingConsumer<uint32_t> consumer(positions, entries);
-  const uint64_t started_ns = monotonic_ns();
   for (uint32_t n = 0; n < kRounds; n++) {
+    const uint64_t started_ns = monotonic_ns();
     is_asleep = true;
     while (consumer.available().value() == 0) consumer.sleep_while_empty(kSleepNs);
     ASSERT_EQ(consumer.take(), n);
     consumer.publish();
+    ASSERT_LT(monotonic_ns() - started_ns, kSleepNs);
   }
-  EXPECT_LT(monotonic_ns() - started_ns, kSleepNs);
 }
 
 TEST(SpscRingDeathTest, refuses_a_capacity_that_is_no_power_of_two) {

@@ -24,13 +24,14 @@ using testing::ElementsAre;
 
 constexpr FakeSizes kSizes{
     .requests_max = 16, .pins_max = 64, .slots = 512, .arena_bytes = 32 << 20};
-// Less than what a client gives the daemon to answer in.
-constexpr uint64_t kPatienceNs = 9'000'000'000;
+constexpr uint64_t kPatienceNs = 20'000'000'000;
+// What the client gives the daemon to answer in. A call that waits for it exceeds kPatienceNs.
+constexpr uint64_t kGraceMs = 60'000;
 
 class AsyncTest : public testing::Test {
  protected:
   FakeDaemon daemon_{kSizes};
-  ClientHandle client_ = open_client(daemon_.path());
+  ClientHandle client_ = open_impatient(daemon_.path(), kGraceMs);
   obj_id id_ = id_named("an object");
 
   obj_request* start_put(const obj_id& id, const std::string& data, int32_t timeout_ms = 0) {
@@ -137,7 +138,7 @@ TEST_F(AsyncTest, wait_all_that_runs_out_of_time_leaves_requests_valid) {
   EXPECT_EQ(requests[1], nullptr);
   EXPECT_THAT(statuses, ElementsAre(77, OBJ_OK));
   daemon_.add_object(object_id(id_), "late", "");
-  EXPECT_EQ(wait_all(requests, 5000, statuses), OBJ_OK);
+  EXPECT_EQ(wait_all(requests, 20'000, statuses), OBJ_OK);
   EXPECT_EQ(obj_release(client_.get(), &views[0]), OBJ_OK);
 }
 

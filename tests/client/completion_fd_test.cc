@@ -13,6 +13,7 @@
 
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
+#include "tests/counts.hh"
 
 namespace obj::test::completion_fd_test {
 namespace {
@@ -20,7 +21,8 @@ namespace {
 using session::RequestOp;
 using testing::HasSubstr;
 
-constexpr int kPatienceMs = 8000;  // less than the time after which the timer would wake a test
+// Alone, less than the time after which the timer would wake a test.
+int patience_ms() { return static_cast<int>(time_limit_ms(8000)); }
 
 class CompletionFdTest : public testing::Test {
  protected:
@@ -42,7 +44,7 @@ class CompletionFdTest : public testing::Test {
   // Calls the library only when the descriptor is readable.
   obj_completion next_completion() {
     obj_completion completion{nullptr, 77};
-    for (size_t count = 0; count == 0 && is_readable(kPatienceMs); wake_ups_++) {
+    for (size_t count = 0; count == 0 && is_readable(patience_ms()); wake_ups_++) {
       if (obj_collect(client_.get(), &completion, 1, &count) != OBJ_OK) break;
     }
     return completion;
@@ -135,7 +137,9 @@ TEST_F(CompletionFdTest, the_first_collection_after_a_grant_seals_the_put) {
   EXPECT_EQ(obj_watch(client_.get(), request, nullptr), OBJ_OK);
   daemon_.thaw();
   EXPECT_EQ(next_completion().status, OBJ_OK);
-  EXPECT_LE(wake_ups_, 2u) << "for the grant and for the answer to the seal";
+  if (counts_are_checked()) {
+    EXPECT_LE(wake_ups_, 2u) << "for the grant and for the answer to the seal";
+  }
 }
 
 TEST_F(CompletionFdTest, empties_the_doorbell_because_a_full_one_cannot_ring) {
@@ -183,7 +187,7 @@ TEST_F(CompletionFdTest, stays_readable_once_the_daemon_is_gone) {
 
 TEST_F(CompletionFdTest, reports_the_death_of_the_daemon_without_a_request) {
   daemon_.die();
-  ASSERT_TRUE(is_readable(kPatienceMs));
+  ASSERT_TRUE(is_readable(patience_ms()));
   obj_completion completion{};
   size_t count = 0;
   EXPECT_EQ(obj_collect(client_.get(), &completion, 1, &count), OBJ_EDISCONNECTED);
@@ -216,7 +220,9 @@ TEST_F(SilentDaemonTest, a_watched_request_ends_by_the_timer) {
   watch_get(10);
   EXPECT_EQ(next_completion().status, OBJ_ETIMEOUT);
   EXPECT_THAT(obj_last_error(), HasSubstr("does not answer"));
-  EXPECT_LE(wake_ups_, 2u);
+  if (counts_are_checked()) {
+    EXPECT_LE(wake_ups_, 2u);
+  }
   EXPECT_FALSE(is_readable());
 }
 
@@ -234,7 +240,9 @@ TEST_F(SilentDaemonTest, a_watched_batch_ends_by_the_timer) {
   ASSERT_EQ(obj_watch(client_.get(), request, nullptr), OBJ_OK);
   EXPECT_EQ(next_completion().status, OBJ_ETIMEOUT);
   EXPECT_EQ(status, OBJ_ETIMEOUT);
-  EXPECT_LE(wake_ups_, 2u);
+  if (counts_are_checked()) {
+    EXPECT_LE(wake_ups_, 2u);
+  }
 }
 
 }  // namespace

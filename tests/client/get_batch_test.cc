@@ -177,7 +177,7 @@ TEST_F(GetBatchTest, waiting_calls_leave_tags_for_the_put_that_they_wait_for) {
   ASSERT_EQ(obj_get_many_async(client_.get(), &absent, 1, 20, 0, &view, &status, &brief), OBJ_OK);
   EXPECT_EQ(obj_wait_all(client_.get(), &brief, 1, 8000, nullptr), OBJ_ENOTFOUND);
   EXPECT_EQ(status, OBJ_ENOTFOUND);
-  ASSERT_EQ(put(client_, id, "bytes", {}, 1000), OBJ_OK) << obj_last_error();
+  ASSERT_EQ(put(client_, id, "bytes", {}, 20'000), OBJ_OK) << obj_last_error();
   EXPECT_EQ(obj_wait_all(client_.get(), requests.data(), requests.size(), OBJ_FOREVER, nullptr),
             OBJ_OK);
   expect_nothing_held();

@@ -17,6 +17,7 @@
 #include "client/session/hello.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
+#include "tests/counts.hh"
 
 namespace obj::test {
 namespace {
@@ -165,12 +166,12 @@ TEST_F(StatusChannelTest, gives_up_in_time_whoever_else_waits_for_an_answer) {
   constexpr uint64_t kPatienceNs = 400'000'000;
   client::StatusChannel channel(client_.get(), kPatienceNs);
   std::vector<std::thread> threads;
-  for (int i = 0; i < 5; i++) {
+  for (int i = 0; i < 100; i++) {  // in turns, they would take 40 s
     threads.emplace_back([&] {
       const uint64_t start_ns = monotonic_ns();
       size_t needed = 0;
       EXPECT_EQ(channel.query(kPlain, nullptr, 0, needed), OBJ_ETIMEOUT);
-      EXPECT_LT(monotonic_ns() - start_ns, 3 * kPatienceNs);
+      EXPECT_LT((monotonic_ns() - start_ns) / 1'000'000, time_limit_ms(1200));
     });
   }
   for (std::thread& thread : threads) thread.join();

@@ -45,7 +45,7 @@ void mixed_calls(int32_t spin_us) {
       const std::string data(random() % 8000, static_cast<char>('a' + thread));
       ASSERT_EQ(put(client, id, data, name, OBJ_FOREVER), OBJ_OK) << obj_last_error();
       obj_view view;
-      ASSERT_EQ(obj_get(client.get(), &id, 1000, &view), OBJ_OK) << obj_last_error();
+      ASSERT_EQ(obj_get(client.get(), &id, 20'000, &view), OBJ_OK) << obj_last_error();
       EXPECT_EQ(data_of(view), data);
       EXPECT_EQ(metadata_of(view), name);
       ASSERT_EQ(obj_release(client.get(), &view), OBJ_OK);

@@ -14,8 +14,10 @@
 #include <thread>
 #include <vector>
 
+#include "base/clock.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
+#include "tests/counts.hh"
 
 namespace obj::test::waiting_test {
 namespace {
@@ -365,13 +367,17 @@ TEST_F(WaitingTest, long_wait_finds_a_put_outside_the_window) {
   });
   std::vector<uint8_t> ready(all.size(), 9);
   size_t ready_count = 0;
-  EXPECT_EQ(obj_wait(client_.get(), all.data(), all.size(), 3, 30'000, ready.data(), &ready_count),
+  const uint64_t start_ns = monotonic_ns();
+  EXPECT_EQ(obj_wait(client_.get(), all.data(), all.size(), 3, 60'000, ready.data(), &ready_count),
             OBJ_OK);
+  EXPECT_LT(monotonic_ns() - start_ns, 30'000'000'000U) << "it was found only at the deadline";
   putter.join();
   EXPECT_EQ(ready_count, 3u);
   EXPECT_EQ(ready[0] + ready[50'000] + ready[99'999], 3);
   EXPECT_EQ(std::ranges::count(ready, 0), 99'997);
-  EXPECT_LT(daemon_.seen(RequestOp::kWait), 3000u) << "it was found only at the deadline";
+  if (counts_are_checked()) {
+    EXPECT_LT(daemon_.seen(RequestOp::kWait), 3000u);
+  }
   await_all_tags();
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/cluster/cluster.hh"
+#include "tests/counts.hh"
 
 namespace obj::broadcast_test {
 namespace {
@@ -77,7 +78,9 @@ void expect_a_tree(TestCluster& cluster, bool is_put_first) {
   ::testing::Test::RecordProperty(is_put_first ? "sent_bytes" : "sent_bytes_to_waiting_readers",
                                   std::to_string(sent_bytes));
   EXPECT_GE(sent_bytes, kObjectBytes);
-  EXPECT_LE(sent_bytes, 2 * kObjectBytes);
+  if (counts_are_checked()) {
+    EXPECT_LE(sent_bytes, 2 * kObjectBytes);
+  }
   EXPECT_THAT(obj_delete(cluster[0].client.get(), &id), Gives(OBJ_OK));
 }
 

@@ -22,10 +22,11 @@ from chaos_site import Site
 from chaos_run import PATIENCE_S, chosen_seed
 from etcd_members import enter_namespaces
 from support import wait_until
+from support.counts import time_limit
 
 STEPS = 150
 TIMEOUT_S = 1
-SLACK_S = 4  # for a loaded machine, and for a pause of the caller's own daemon
+SLACK_S = time_limit(4)  # also for a pause of the caller's own daemon
 PAUSE_S = 1.5
 RANKS, READERS = [0, 1], [2, 3]  # the node of each process
 HARMLESS = ["restart node", "pause node", "kill leader"]

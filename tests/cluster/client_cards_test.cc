@@ -17,6 +17,7 @@
 #include "tests/cards/mock_cards.h"
 #include "tests/cluster/range_set.hh"
 #include "tests/loopback/support/child.hh"
+#include "tests/counts.hh"
 
 extern "C" int ibv_fork_init();
 
@@ -101,15 +102,20 @@ TEST(ClientCards, wait_for_all_holders_together) {
     if (key == 1 || key == 7 || key == 127) waits.push_back(waits_of(site.set));
   }
   RecordProperty("waits", testing::PrintToString(waits));
-  EXPECT_GE(waits[0], 3);
-  EXPECT_LE(2 * waits[1], 3 * waits[0]);
-  EXPECT_LE(waits[2], 10);
+  if (counts_are_checked()) {
+    EXPECT_GE(waits[0], 3);
+    EXPECT_LE(2 * waits[1], 3 * waits[0]);
+    EXPECT_LE(waits[2], 10);
+  }
 }
 
 TEST(ClientCards, keep_a_window_of_a_large_read_in_flight) {
   Site site(1, one_rail());
   site.set.add(site.nodes[1], "x", 32 * kMiB);
-  EXPECT_LE(waits_of(site.set), 16);
+  const int64_t waits = waits_of(site.set);
+  if (counts_are_checked()) {
+    EXPECT_LE(waits, 16);
+  }
 }
 
 TEST(ClientCards, read_a_remembered_location_with_one_doorbell_and_two_reads) {
@@ -175,7 +181,9 @@ TEST(ClientCards, keep_what_has_arrived_and_leave_objd_time_beside_a_slow_holder
   const size_t read = site.set.read(6000);
   EXPECT_THAT(ranges[0].status, Gives(OBJ_OK));
   EXPECT_THAT(ranges[33].status, Gives(OBJ_OK));
-  EXPECT_GE(read, 10U);
+  if (counts_are_checked()) {
+    EXPECT_GE(read, 10U);
+  }
   EXPECT_LT(read, ranges.size());
 }
 
@@ -448,7 +456,9 @@ TEST(ClientCards, do_not_wait_for_a_holder_that_has_displaced_them) {
                           }),
             1U);
   EXPECT_EQ(count("pairs"), pairs - 1);
-  EXPECT_LE(looks_with_pair, 1);
+  if (counts_are_checked()) {
+    EXPECT_LE(looks_with_pair, 1);
+  }
 }
 
 TEST(ClientCards, outwait_the_retransmission_of_a_packet) {

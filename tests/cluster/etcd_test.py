@@ -23,10 +23,11 @@ import urllib.error
 
 from etcd_members import Certificate, EtcdMembers, Hosts, encoded, enter_namespaces
 from support import DEFAULT_TRANSPORT, OBJDIR, ClusterCase, wait_until
+from support.counts import time_limit
 
 PROBE = sys.argv[1]
 HOSTS = range(3)
-FAILOVER_S = 5
+FAILOVER_S = time_limit(5)
 # Nothing listens there, so a directory that used a proxy would not reach etcd.
 PROXIED = {**os.environ, "no_proxy": "", "NO_PROXY": "",
            **dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), "http://127.0.0.1:9")}
@@ -175,13 +176,13 @@ class Store(WithEtcd):
         probe.set(1, 1, 80)
         took = time.monotonic() - began
         if raft_term(other) == term:  # on a busy machine etcd holds elections, and commits nothing
-            self.assertLess(took, 4, "the commit waited for the hung member")
+            self.assertLess(took, time_limit(4), "the commit waited for the hung member")
         wait_until(lambda: probe.ask()["until_ns"] > before["until_ns"] + 2.5e9)
         self.assertEqual(probe.ask()["term"], before["term"])
 
     def test_the_lease_outlasts_the_longest_election_of_etcd_and_a_pause_between_renewals(self):
         probe = self.leader()
-        wait_until(lambda: probe.ask()["until_ns"] - time.monotonic_ns() > 2.25e9, 20)
+        wait_until(lambda: probe.ask()["until_ns"] - time.monotonic_ns() > 2.25e9)
 
     def test_many_records_take_few_values_and_leave_little_history(self):
         count = int(os.environ.get("OBJ_ETCD_RECORDS", 50_000))

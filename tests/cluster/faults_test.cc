@@ -15,6 +15,7 @@
 #include "tests/cluster/cluster.hh"
 #include "tests/cluster/slow_pull.hh"
 #include "tests/temp_dir.hh"
+#include "tests/counts.hh"
 
 namespace obj::faults_test {
 namespace {
@@ -58,7 +59,7 @@ TEST(ClusterFaults, the_death_of_the_only_source_is_told_soon_and_by_name) {
   cluster[1].objd->kill();
   EXPECT_EQ(get.finish(), OBJ_EUNAVAILABLE) << get.reason();
   // The lease of 1 s, then at most 2 s.
-  EXPECT_LT(steady_clock::now() - killed_at, 4s);
+  EXPECT_LT(steady_clock::now() - killed_at, time_limit_ms(4000) * 1ms);
   EXPECT_NE(get.reason().find(name), std::string::npos) << get.reason();
 }
 
@@ -102,7 +103,7 @@ TEST(ClusterFaults, a_source_that_restarts_at_its_address_in_the_middle_brings_n
   const std::string other = pattern(8'000'000, 2);
   ASSERT_THAT(put(again.client, id_of("b"), other), Gives(OBJ_OK));
   EXPECT_EQ(get_a.finish(), OBJ_EUNAVAILABLE) << get_a.reason();
-  EXPECT_LT(steady_clock::now() - restarted_at, 5s);
+  EXPECT_LT(steady_clock::now() - restarted_at, time_limit_ms(5000) * 1ms);
   obj_view view{};
   ASSERT_THAT(get(reader.client, id_of("b"), view, kPatienceMs), Gives(OBJ_OK));
   EXPECT_TRUE(data_of(view) == other);
@@ -190,7 +191,9 @@ TEST(ClusterFaults, no_wrong_byte_when_memory_is_reused_under_a_puller_that_stan
     ASSERT_THAT(obj_delete(cluster[0].client.get(), &filler), Gives(OBJ_OK));
   }
   EXPECT_GT(whole, 0u);
-  EXPECT_GE(lost, 5u) << "memory was hardly ever reused under a pull";
+  if (counts_are_checked()) {
+    EXPECT_GE(lost, 5u) << "memory was hardly ever reused under a pull";
+  }
 }
 
 // A node that only runs a directory.

@@ -47,14 +47,17 @@ test('cluster/soak_verdict', find_program('python3'), args: ['-B', files('soak_v
 
 etcd_probe = executable('etcd_probe', 'etcd_probe.cc', dependencies: etcd_dep)
 foreach name : ['Store', 'Daemons']
-  test('cluster/etcd_' + name.to_lower(), find_program('python3'),
-    args: [files('etcd_test.py'), etcd_probe, name],
-    suite: ['cluster', 'threads'], timeout: 300, kwargs: with_support)
+  test_name = 'cluster/etcd_' + name.to_lower()
+  arguments = [files('etcd_test.py'), etcd_probe, name]
+  options = with_support + {'timeout': 300}
+  test(test_name, python, args: arguments, suite: ['cluster', 'threads'], kwargs: options)
+  counted_tests += {'name': test_name, 'command': [python.full_path(), arguments], 'options': options}
 endforeach
 
-test('cluster/client_cards', on_cards,
-  args: ['--cards', '400,400@999,25',
-         executable('client_cards_test', 'client_cards_test.cc', export_dynamic: true,
-           dependencies: [test_deps, test_main_dep, cluster_deps, mock_cards_dep, ibverbs])],
-  env: objd_env + cards_env + {'LD_LIBRARY_PATH': meson.project_build_root() / 'client'},
-  depends: [objd, verbs_plugin], suite: 'cluster', timeout: 600)
+arguments = ['--cards', '400,400@999,25',
+             executable('client_cards_test', 'client_cards_test.cc', export_dynamic: true,
+               dependencies: [test_deps, test_main_dep, cluster_deps, mock_cards_dep, ibverbs])]
+options = {'env': objd_env + cards_env + {'LD_LIBRARY_PATH': meson.project_build_root() / 'client'},
+           'depends': [objd, verbs_plugin], 'timeout': 600}
+test('cluster/client_cards', on_cards, args: arguments, suite: 'cluster', kwargs: options)
+counted_tests += {'name': 'cluster/client_cards', 'command': [on_cards.full_path(), arguments], 'options': options}

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "tests/cluster/cluster.hh"
+#include "tests/counts.hh"
 
 namespace obj::same_host_test {
 namespace {
@@ -107,7 +108,7 @@ TEST(SameHost, the_memory_of_a_killed_owner_is_let_go_at_once) {
   const auto started = steady_clock::now();
   const obj_id id = id_of("a");
   EXPECT_NE(obj_get(cluster[0].client.get(), &id, 300, &view), OBJ_OK);
-  EXPECT_LT(steady_clock::now() - started, 4s);
+  EXPECT_LT(steady_clock::now() - started, time_limit_ms(4000) * 1ms);
 }
 
 TEST(SameHost, an_owner_killed_in_the_middle_is_replaced_by_another_holder) {
@@ -153,7 +154,9 @@ TEST(SameHost, objects_that_are_evicted_while_they_are_read_are_whole_or_not_the
       ASSERT_THAT(obj_release(cluster[1].client.get(), &view), Gives(OBJ_OK));
     }
   }
-  EXPECT_GE(whole, kObjects / 2);
+  if (counts_are_checked()) {
+    EXPECT_GE(whole, kObjects / 2);
+  }
   EXPECT_GT(same_host(cluster[1], "read_bytes"), kBytes);
 }
 

@@ -20,6 +20,7 @@
 #include "tests/loopback/support/objdir_process.hh"
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/seed.hh"
+#include "tests/counts.hh"
 
 namespace obj::directory {
 namespace {
@@ -152,7 +153,7 @@ TEST_F(Directory, stopped_it_is_missed_and_lookups_end_and_thawed_it_goes_on) {
   ASSERT_TRUE(both_caught_up());
   objdir.freeze();
   two.lookup(1, 500);
-  ASSERT_TRUE(turn_until([&] { return !two.owner.located.empty(); }, 3000 * kSlowness));
+  ASSERT_TRUE(turn_until([&] { return !two.owner.located.empty(); }, time_limit_ms(3000)));
   EXPECT_FALSE(two.owner.located[0].second.has_value());
   // Longer than anybody's lease.
   ASSERT_TRUE(turn_until([&] { return !one.client.connected() && !two.client.connected(); }));

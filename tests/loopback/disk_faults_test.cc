@@ -399,7 +399,7 @@ void expect_to_go_on_without_one_disk(const char* driver) {
       [&] { return status_of(client)["storage"]["directories"][0]["working"] == false; }));
   for (uint64_t i = 150; i < 180; i++) {
     obj_view view{};
-    EXPECT_THAT(get(client, numbered(i), view, 5000), Gives(OBJ_OK)) << i;
+    EXPECT_THAT(get(client, numbered(i), view, kPatienceMs), Gives(OBJ_OK)) << i;
     EXPECT_THAT(obj_release(client.get(), &view), Gives(OBJ_OK));
   }
   disk.thaw();

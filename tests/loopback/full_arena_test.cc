@@ -15,6 +15,7 @@
 #include "tests/loopback/support/child.hh"
 #include "tests/loopback/support/objd_process.hh"
 #include "tests/loopback/support/wait_until.hh"
+#include "tests/counts.hh"
 
 namespace obj::full_arena_test {
 namespace {
@@ -107,7 +108,7 @@ TEST_F(FullArena, tells_at_the_deadline_who_holds_the_memory) {
   EXPECT_EQ(put(client_, id_of("more"), std::string(kMiB, 'x'), {}, 40), OBJ_ENOMEM);
   const std::string message = obj_last_error();
   EXPECT_GE(ms_since(start_ns), 40);
-  EXPECT_LT(ms_since(start_ns), 1000 * kSlowness);
+  EXPECT_LT(ms_since(start_ns), time_limit_ms(1000));
   EXPECT_THAT(message, testing::HasSubstr("pid " + std::to_string(::getpid())));
   EXPECT_THAT(message, testing::HasSubstr("16 MiB in 16"));
   EXPECT_FALSE(contains(client_, id_of("more")));
@@ -159,8 +160,8 @@ TEST_F(FullArena, tells_of_owners_and_creators_too) {
   EXPECT_THAT(put(client_, id_of("more"), "more"), Gives(OBJ_OK));
 }
 
-// The daemon looks anew every 10 ms in any case; an event is much quicker. The quickest counts: a
-// busy machine may hold up most.
+// The daemon looks anew every 10 ms in any case; an event is much quicker. The quickest counts: the
+// scheduler may hold up most.
 TEST_F(FullArena, grants_a_waiting_create_at_once_when_a_reader_releases) {
   fill_with_views();
   std::vector<double> delays_ms;
@@ -180,7 +181,7 @@ TEST_F(FullArena, grants_a_waiting_create_at_once_when_a_reader_releases) {
   std::ranges::sort(delays_ms);
   std::printf("release to grant: %.3f ms at best, median %.3f ms\n", delays_ms.front(),
               delays_ms[kPlaces / 2]);
-  EXPECT_LT(delays_ms.front(), 3.0 * kSlowness);
+  EXPECT_LT(delays_ms.front(), time_limit_ms(3));
 }
 
 // Of one size, so that each place that comes back is enough for the first. Who may pass one that

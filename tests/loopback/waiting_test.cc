@@ -10,6 +10,7 @@
 #include "tests/loopback/support/child.hh"
 #include "tests/loopback/support/objd_process.hh"
 #include "tests/loopback/support/wait_until.hh"
+#include "tests/counts.hh"
 
 namespace obj {
 namespace {
@@ -78,7 +79,7 @@ TEST_F(Waiting, get_times_out_and_tells_whether_the_object_is_on_its_way) {
   uint64_t start_ns = monotonic_ns();
   EXPECT_THAT(get(client_, late_, view, 30), Gives(OBJ_ENOTFOUND));
   EXPECT_GE(ms_since(start_ns), 30);
-  EXPECT_LT(ms_since(start_ns), 1000 * kSlowness);
+  EXPECT_LT(ms_since(start_ns), time_limit_ms(1000));
   Child creator = late_creator();
   start_ns = monotonic_ns();
   EXPECT_THAT(get(client_, late_, view, 30), Gives(OBJ_ETIMEOUT));

@@ -17,6 +17,7 @@ from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS, slots
 from objd.kv import _link
 from objd.kv import PrefixCache
 from support import DEADLINE, Background, private_nodes, stopped, views, wait_until
+from support.counts import time_limit
 
 
 @pytest.mark.parametrize("is_held", [False, True])
@@ -179,5 +180,5 @@ def test_a_reconnect_blocks_neither_threads_nor_tasks(name, is_awaited):
             call = Background(lambda: asyncio.run(call_beside_task()) if is_awaited
                               else getattr(store, name)(*CALLS[name]))
             has_run.wait(DEADLINE if is_awaited else 0.1)
-            assert time.monotonic() - began < 9 and call.is_alive()
+            assert time.monotonic() - began < time_limit(9) and call.is_alive()
         assert not isinstance(call.result(), Exception)

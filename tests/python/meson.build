@@ -26,11 +26,14 @@ foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'lis
                 'kv_engines', 'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable',
                 'habits', 'sharing', 'filling', 'registered', 'restart', 'pointers', 'round_trips',
                 'kv_dtypes', 'kv_model_files', 'parts', 'refs']
-  test('python/' + name, package_python,
-    args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
-           files(name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objctl, objdir, objrun, early_library, stepped_clock],
-    suite: 'python', timeout: name == 'spread' ? 480 : 240)
+  arguments = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
+               files(name + '_test.py')]
+  options = {'env': python_test_env, 'timeout': name == 'spread' ? 480 : 240,
+             'depends': [python_package, objd, objctl, objdir, objrun, early_library, stepped_clock]}
+  test('python/' + name, package_python, args: arguments, suite: 'python', kwargs: options)
+  if name in ['kv_paged', 'spread']
+    counted_tests += {'name': 'python' / name, 'command': [package_python.full_path(), arguments], 'options': options}
+  endif
 endforeach
 
 test('python/kernels', package_python,
@@ -50,8 +53,11 @@ test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), 
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
 test('cluster/chaos_folders', package_python, args: files('../cluster/chaos_folders_test.py'),
   env: python_test_env, depends: [python_package, objd, objctl], suite: 'cluster', timeout: 400)
-test('cluster/chaos_streams', package_python, args: files('../cluster/chaos_streams_test.py'),
-  env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
+chaos_streams = files('../cluster/chaos_streams_test.py')
+options = {'env': python_test_env, 'depends': [python_package, objd, objdir, objctl], 'timeout': 400}
+test('cluster/chaos_streams', package_python, args: chaos_streams, suite: 'cluster', kwargs: options)
+counted_tests += {'name': 'cluster/chaos_streams', 'command': [package_python.full_path(), chaos_streams],
+                  'options': options}
 
 # These need RDMA devices, and run both on mock cards and in guests.
 over_rdma = {'env': python_test_env, 'timeout': 900,

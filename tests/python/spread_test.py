@@ -14,6 +14,7 @@ import support
 from holders import (SCALE, SIZE, Holders, Meter, awaited, blocking, case_handles,
                      core_stopped, direct_reads, figures, gets, in_batches, whole)
 from support import DEADLINE, Background, wait_until
+from support.counts import counts_are_checked
 
 WAYS = [(1, blocking), (50, blocking), (1, awaited), (20, awaited), (50, awaited), (1, gets)]
 numbers = itertools.count()
@@ -43,10 +44,13 @@ def changing():
         yield cluster.open(3)
 
 
-def direct_share(cluster, reader, names):
+def check_direct_share(cluster, reader, names, least=0.95):
     before = direct_reads(reader)
     cluster.check(reader, names)
-    return (direct_reads(reader) - before) / len(names)
+    share = (direct_reads(reader) - before) / len(names)
+    assert share > 0
+    if counts_are_checked():
+        assert share >= least
 
 
 def check_first_reads(cluster, names):
@@ -54,10 +58,13 @@ def check_first_reads(cluster, names):
     meter = Meter(cluster, reader)
     cluster.check(reader, names)
     read = meter.per(len(names))
-    assert read.direct >= 0.95 and read.messages <= 0.05 and read.wake_ups <= 0.25, read
     hints = figures(reader)["hints"]
-    assert hints["right"] >= 0.9 * len(names) and hints["wrong"] <= 0.01 * len(names)
-    assert 0.9 * len(names) <= hints["read_ahead_ids"] <= 512 * hints["read_ahead_blocks"]
+    assert read.direct > 0 and hints["right"] > 0
+    assert 0 < hints["read_ahead_ids"] <= 512 * hints["read_ahead_blocks"]
+    if counts_are_checked():
+        assert read.direct >= 0.95 and read.messages <= 0.05 and read.wake_ups <= 0.25, read
+        assert hints["right"] >= 0.9 * len(names) and hints["wrong"] <= 0.01 * len(names)
+        assert hints["read_ahead_ids"] >= 0.9 * len(names)
 
 
 # ---- counts
@@ -77,13 +84,15 @@ def test_spread_batches_are_direct(four, keys):
     meter = Meter(four, reader)
     four.check(reader, keys, 100)
     call = meter.per(len(keys) / 100)
-    assert call.direct >= 95 and call.messages <= 1.2, call
+    assert call.direct > 0
+    if counts_are_checked():
+        assert call.direct >= 95 and call.messages <= 1.2, call
 
 
 def test_repeated_reads_of_many_keys_are_direct(four):
     names, reader = four.put("many", 100_000 * SCALE), four.reader()
     four.check(reader, names, 2000)
-    assert direct_share(four, reader, four.dice.sample(names, 2000)) >= 0.98
+    check_direct_share(four, reader, four.dice.sample(names, 2000), 0.98)
 
 
 def test_a_second_process_and_asynchronous_reads_use_what_the_node_knows(four, keys):
@@ -100,7 +109,8 @@ def test_a_second_process_and_asynchronous_reads_use_what_the_node_knows(four, k
     four.check(reader, names[:200], 1, awaited)
     four.check(reader, names[:960], 32, awaited)
     of_awaited = meter.per(200 + 30)
-    assert of_second.messages <= 0.1 and of_awaited.messages <= 0.05, (of_second, of_awaited)
+    if counts_are_checked():
+        assert of_second.messages <= 0.1 and of_awaited.messages <= 0.05, (of_second, of_awaited)
 
 
 def test_single_gets_ask_the_hinted_holder(four, keys):
@@ -108,14 +118,16 @@ def test_single_gets_ask_the_hinted_holder(four, keys):
     reader.lookup(names)
     right, meter = figures(reader)["hints"]["right"], Meter(four, reader)
     four.check(reader, names, 1, gets)
-    assert meter.per(len(names)).messages <= 0.25  # the node also reports its new copies
-    assert figures(reader)["hints"]["right"] - right >= 0.95 * len(names)
+    assert figures(reader)["hints"]["right"] > right
+    if counts_are_checked():
+        assert meter.per(len(names)).messages <= 0.25  # the node also reports its new copies
+        assert figures(reader)["hints"]["right"] - right >= 0.95 * len(names)
 
 
 @pytest.mark.parametrize("options", [{"replace": True}, {"replicas": 2}], ids=min)
 def test_first_reads_of_other_kinds_of_put_are_direct(changing, options):
     names = changing.put(min(options), 1500, **options)
-    assert direct_share(changing, changing.reader(), names) >= 0.95  # a new node has no replica
+    check_direct_share(changing, changing.reader(), names)  # a new node has no replica
 
 
 def test_a_handle_uses_the_new_table_after_a_restart(changing):
@@ -123,8 +135,8 @@ def test_a_handle_uses_the_new_table_after_a_restart(changing):
     changing.check(reader, old, 100)
     support.objctl(reader, "restart")
     changing.connect(reader)
-    assert direct_share(changing, reader, changing.put("after", 1500)) >= 0.95
-    assert direct_share(changing, reader, old) >= 0.95
+    check_direct_share(changing, reader, changing.put("after", 1500))
+    check_direct_share(changing, reader, old)
 
 
 # ---- where hints cannot help
@@ -280,7 +292,8 @@ def test_absent_ids_cost_one_message_for_a_call(four, keys):
     meter = Meter(four, reader)
     for names in [absent[:8], absent, keys[:20] + absent[:20]] * 40:
         four.check(reader, names, len(names))
-    assert meter.per(120).messages <= 1.2
+    if counts_are_checked():
+        assert meter.per(120).messages <= 1.2
     four.write(four.holders[0], absent)
     four.check(reader, absent, 10)
 
@@ -295,7 +308,8 @@ def test_the_daemon_clips_a_range_with_one_message(four, keys):
         got = asyncio.run(reader.aio.read_range(other, offset, size, DEADLINE, clip=True))
         assert got == four.values[other][offset:][:size]
         four.check(reader, [third], 1, whole)
-    assert meter.per(3 * 20 * len(spans)).messages <= 1.1
+    if counts_are_checked():
+        assert meter.per(3 * 20 * len(spans)).messages <= 1.1
 
 
 def test_reads_that_wait_do_not_poll_the_directory(four, keys):
@@ -313,8 +327,10 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
             four.write(holder, [name])
             assert waiting.result() == four.values[name]
         return meter.per(len(reads)).messages
-    # A new node sends bursts of other messages. Polls would show in every round.
-    assert any(messages_of_a_read() <= 6 for _ in range(4))
+    first = messages_of_a_read()
+    if counts_are_checked():
+        # A new node sends bursts of other messages. Polls would show in every round.
+        assert first <= 6 or any(messages_of_a_read() <= 6 for _ in range(3))
 
 
 @pytest.fixture(scope="module")

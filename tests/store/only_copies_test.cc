@@ -14,6 +14,7 @@
 #include "store/room/admission.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
+#include "tests/counts.hh"
 
 namespace obj::only_copies_test {
 namespace {
@@ -231,7 +232,9 @@ TEST(OnlyCopies, large_creates_that_find_no_room_leave_time_for_others) {
     admission.retry(now_ns, outcomes);
   }
   EXPECT_TRUE(outcomes.empty());
-  EXPECT_LT(thread_cpu_ns() - start_ns, 1000 * kMs);  // of a second
+  if (counts_are_checked()) {
+    EXPECT_LT(thread_cpu_ns() - start_ns, 1000 * kMs);  // of a second
+  }
 }
 
 TEST(OnlyCopies, what_was_spilled_for_a_create_is_found_without_a_long_search) {
@@ -254,7 +257,9 @@ TEST(OnlyCopies, objects_of_the_file_that_find_no_room_leave_time_for_others) {
   test.store.seal(in_file, 1).value();
   const uint64_t start_ns = thread_cpu_ns();
   for (int i = 0; i < 1000; i++) EXPECT_FALSE(test.store.file().begin_move(in_file));
-  EXPECT_LT(thread_cpu_ns() - start_ns, 1'000'000'000u);
+  if (counts_are_checked()) {
+    EXPECT_LT(thread_cpu_ns() - start_ns, 1'000'000'000u);
+  }
 }
 
 }  // namespace

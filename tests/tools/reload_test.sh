@@ -22,7 +22,7 @@ pull_ms() {  # pull_ms NAME: of 8 MiB from node 1
   local begin
   head -c 8M /dev/urandom | on 1 put - --name "$1" > /dev/null
   begin=$(date +%s%3N)
-  on 2 get "name:$1" --timeout 60000 > /dev/null
+  on 2 get "name:$1" --timeout 60000 > /dev/null || fail "8 MiB did not come within a minute"
   echo $(($(date +%s%3N) - begin))
 }
 
@@ -34,12 +34,14 @@ wait_for_nodes "$objctl"
 slow_ms=$(pull_ms slow)
 [ "$slow_ms" -ge 1500 ] || fail "8 MiB came in $slow_ms ms although pull_bandwidth is 4M"
 
+# At this rate, the next pull would take four minutes.
+reload reloaded 'pull_bandwidth = "32K"' 'objects_max = "1000"'
+[ "$(setting pull_bandwidth)" != 4M ] || fail "status shows the old pull_bandwidth"
 reload reloaded 'pull_bandwidth = "0"' 'objects_max = "2000"'
 [ "$(setting pull_bandwidth)" = 0 ] || fail "status shows pull_bandwidth $(setting pull_bandwidth)"
 [ "$(setting objects_max)" = 1000 ] || fail "status shows an objects_max that is not in force"
 grep -q 'event=setting_needs_restart key=objects_max' "$folder/node2/objd.log" || fail "objects_max was not refused"
-fast_ms=$(pull_ms fast)
-[ "$fast_ms" -lt "$slow_ms" ] || fail "8 MiB took $fast_ms ms without a limit and $slow_ms ms with one"
+pull_ms fast > /dev/null
 
 # By class.
 reload reloaded 'pull_bandwidth_get = "4M"' 'objects_max = "1000"'
