@@ -37,8 +37,9 @@ struct RemoteCopy {
   ObjectId id;
   uint32_t slot = 0;
   uint64_t generation = 0;
-  uint64_t offset = 0;     // of the extent, in the holder's arena; of a record: the pass
+  uint64_t offset = 0;     // of the extent, in the holder's arena
   bool has_begun = false;  // as in Source
+  ClaimKind claim = ClaimKind::kNone;
 
   bool is_record() const { return slot == kRecordSlot; }
 

@@ -3,6 +3,7 @@
 // (Source::is_record()). Unlike ReadSource it answers later, because the bytes come from storage.
 #pragma once
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -17,24 +18,16 @@ namespace obj {
 // Larger reads are refused, so a transport splits them.
 inline constexpr uint32_t kRecordReadBytesMax = 4 << 20;
 
-// A check of a record with one of these as its pass is a *claim*: it tells the holder that the
-// reader waits for the object, or has stopped. The reply's ready_bytes is 0 if that holder needs no
-// claims.
-enum class ClaimKind : uint64_t { kEnd = UINT64_MAX - 2, kByHigherNode, kByLowerNode };
-inline constexpr bool is_claim(uint64_t pass) {
-  return pass >= static_cast<uint64_t>(ClaimKind::kEnd);
-}
-
 // All fields but `reader` are a peer's input.
 struct RecordRequest {
   uint32_t reader = 0;  // readers get equal shares of the window
   ObjectId id;
   uint64_t origin = 0;
-  uint64_t pass = 0;  // as the last check named it; 0: none yet
   uint64_t offset = 0;
   uint32_t size_bytes = 0;  // 0: a check
   uint64_t data_bytes = 0;  // these two as in ReadOrder
   uint32_t metadata_bytes = 0;
+  ClaimKind claim = ClaimKind::kNone;  // of a check
 };
 
 struct RecordReply {
@@ -42,9 +35,18 @@ struct RecordReply {
   SlotSighting sighting{};             // of a check
 };
 
-// The errors of a RecordSource. A transport carries only their kind.
-enum class RecordFault : uint8_t { kMissing, kDamaged, kUnreadable, kLast = kUnreadable };
+// The errors of a RecordSource. A transport carries only their kind. kVerifying is no failure: the
+// holder has read more of a record that it must verify whole, and the reader asks again at once.
+enum class RecordFault : uint8_t {
+  kMissing,
+  kDamaged,
+  kUnreadable,
+  kVerifying,
+  kLast = kVerifying
+};
 constexpr RecordFault record_fault_of(const Error& error) {
+  if (error.code == ErrorCode::kTimeout && error.system_errno == EINPROGRESS)
+    return RecordFault::kVerifying;
   if (error.code == ErrorCode::kStale || error.code == ErrorCode::kNotFound)
     return RecordFault::kMissing;
   return error.code == ErrorCode::kInvalid ? RecordFault::kDamaged : RecordFault::kUnreadable;
@@ -54,6 +56,8 @@ constexpr Error error_of(RecordFault fault) {
     return {ErrorCode::kStale, 0, "the holder has no such record"};
   if (fault == RecordFault::kDamaged)
     return {ErrorCode::kInvalid, 0, "its record in storage is damaged"};
+  if (fault == RecordFault::kVerifying)
+    return {ErrorCode::kTimeout, EINPROGRESS, "the holder is verifying its record"};
   return {ErrorCode::kTimeout, 0, "the holder's storage does not answer or cannot read it"};
 }
 
@@ -61,8 +65,7 @@ constexpr Error error_of(RecordFault fault) {
 class RecordSource {
  public:
   using Ticket = uint64_t;
-  // kStale: there is no such copy or range. kInvalid: the record is damaged. kTimeout: storage does
-  // not answer or cannot read now. It must not call the RecordSource.
+  // An error is that of a RecordFault. It must not call the RecordSource.
   using Done = std::function<void(const Result<RecordReply>&)>;
 
   virtual ~RecordSource() = default;

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/pull/copy_read.hh"
 
-#include <utility>
+#include "fabric/record_source.hh"
 
 namespace obj {
 
 ReadFault fault_of(const Error& error, bool is_record) {
+  if (is_record && record_fault_of(error) == RecordFault::kVerifying) return ReadFault::kVerifying;
   switch (error.code) {
     case ErrorCode::kInvalid: return is_record ? ReadFault::kDamaged : ReadFault::kMoved;
     case ErrorCode::kStale:
@@ -16,8 +17,8 @@ ReadFault fault_of(const Error& error, bool is_record) {
   }
 }
 
-Result<CopyRead::Check> CopyRead::on_check(const SlotSighting& seen, const ObjectId& id,
-                                           const ObjectShape& shape) {
+Result<void> check_copy(const Source& source, const SlotSighting& seen, const ObjectId& id,
+                        const ObjectShape& shape) {
   if (seen.generation != source.generation) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "the source reused the memory"});
   }
@@ -26,12 +27,7 @@ Result<CopyRead::Check> CopyRead::on_check(const SlotSighting& seen, const Objec
                            seen.metadata_bytes == shape.metadata_bytes &&
                            (is_in_place || source.is_record());
   if (!as_promised) return std::unexpected(Error{ErrorCode::kInvalid, 0, "the location is a lie"});
-  if (!needs_pass(shape)) return Check::kVerified;
-  if (seen.offset == 0) {
-    return std::unexpected(Error{ErrorCode::kStale, 0, "the holder names no pass"});
-  }
-  if (std::exchange(pass, seen.offset) != seen.offset) return Check::kNewPass;
-  return seen.ready_bytes < shape.transfer_bytes ? Check::kPending : Check::kVerified;
+  return {};
 }
 
 }  // namespace obj

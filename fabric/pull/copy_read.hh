@@ -18,38 +18,18 @@ enum class ReadProof : uint8_t {
 };
 
 // Why a read or a check has failed. After the first two, no retry of that copy can succeed.
-enum class ReadFault : uint8_t { kDamaged, kMoved, kUnreachable, kBusy, kNoAnswer };
+// kVerifying is progress, as in RecordFault.
+enum class ReadFault : uint8_t { kDamaged, kMoved, kUnreachable, kBusy, kNoAnswer, kVerifying };
 [[nodiscard]] ReadFault fault_of(const Error& error, bool is_record);
 
-// See "Verification" in docs/internals/reads.md.
-struct CopyRead {
-  // What a check says of the bytes that had arrived when it was posted.
-  enum class Check : uint8_t {
-    kVerified,
-    kPending,  // the holder is still reading its record: check again
-    kNewPass,  // they do not count, and later reads use the new pass
-  };
+// The bytes of this read count without a check. See "Verification" in docs/internals/reads.md.
+[[nodiscard]] inline bool is_proven(const Result<ReadProof>& read) {
+  return read && *read == ReadProof::kSameGeneration;
+}
 
-  // A check must name a pass before the first read, and confirm it after the last.
-  [[nodiscard]] bool needs_pass(const ObjectShape& shape) const {
-    return source.is_record() && shape.transfer_bytes > kVerifiedRecordBytes;
-  }
-  // The bytes of this read count without a check.
-  [[nodiscard]] bool is_proven(const Result<ReadProof>& read, const ObjectShape& shape) const {
-    return read && *read == ReadProof::kSameGeneration && !needs_pass(shape);
-  }
-  // An error: the holder has not the copy that the location promised, so no unverified byte counts.
-  [[nodiscard]] Result<Check> on_check(const SlotSighting& seen, const ObjectId& id,
-                                       const ObjectShape& shape);
-  // The copy as reads and checks name it.
-  [[nodiscard]] Source address() const {
-    Source named = source;
-    if (source.is_record()) named.offset = pass;
-    return named;
-  }
-
-  Source source;
-  uint64_t pass = 0;  // of a large record, once a check has named it
-};
+// A success verifies the bytes that had arrived when the check was posted. An error: the holder has
+// not the copy that the location promised, so no unverified byte counts.
+[[nodiscard]] Result<void> check_copy(const Source& source, const SlotSighting& seen,
+                                      const ObjectId& id, const ObjectShape& shape);
 
 }  // namespace obj

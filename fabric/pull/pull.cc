@@ -113,10 +113,7 @@ void Pull::release_if_parked(Actions& out) {
   state_ = State::kWaiting;
   memory_ = Memory::kNotAsked;
   chunks_ = ChunkMap(shape_.transfer_bytes, options_.object_chunk_size);
-  for (PullSource& source : sources_) {
-    source.unverified = source.under_check = {};
-    source.pass = 0;
-  }
+  for (PullSource& source : sources_) source.unverified = source.under_check = {};
   out.emplace_back(pull_action::Release{key_, id_});
 }
 
@@ -134,7 +131,6 @@ uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   const bool may_read = state_ == State::kReading && from.state == PullSource::State::kLive &&
                         !from.parts_cancelled && now_ns >= from.retry_at_ns && !is_parked_;
   if (!may_read || !may_use(from, now_ns)) return 0;
-  if (from.needs_pass(shape_) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
   if (!chunk || chunks_.end(*chunk) > from.source.ready_bytes) return 0;
   return from.reads_in_flight < 2 || has_room(from) ? chunks_.size_bytes(*chunk) : 0;
@@ -170,7 +166,7 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
   // What a source sent before it was found wrong or dead can no longer be verified.
   const bool can_be_verified =
       source.state == PullSource::State::kLive || source.state == PullSource::State::kWithdrawn;
-  if (running() && source.is_proven(result, shape_)) {
+  if (running() && is_proven(result)) {
     ChunkMap::List proven;
     chunks_.complete(part, proven);
     chunks_.verify(proven);
@@ -224,7 +220,6 @@ bool Pull::wants_check(const PullSource& source) {
                        seen_ns_ >= source.retry_at_ns;
   if (!may_ask) return false;
   if (is_parked_) return source.state == PullSource::State::kLive && seen_ns_ >= source.probe_at_ns;
-  if (source.needs_pass(shape_)) return wants_record_check(source);
   if (source.unverified.count > 0) {
     return is_broadcast_ || source.reads_in_flight == 0 ||
            source.unverified.count >= options_.check_every_chunks;
@@ -249,7 +244,7 @@ void Pull::post_checks(uint64_t now_ns, Actions& out) {
     chunks_.move(source.unverified, source.under_check);
     part_posted(source, now_ns);
     source.source.has_begun = is_outdated() && served_bytes_ > 0;
-    out.emplace_back(pull_action::PostCheck{{key_, kCheckPart + index}, id_, source.address()});
+    out.emplace_back(pull_action::PostCheck{{key_, kCheckPart + index}, id_, source.source});
   }
 }
 
@@ -273,18 +268,12 @@ void Pull::on_check_done(uint32_t part, const Result<SlotSighting>& result, uint
 }
 
 void Pull::checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns, Actions& out) {
-  const Result<CopyRead::Check> check = source.on_check(seen, id_, shape_);
+  const Result<void> check = check_copy(source.source, seen, id_, shape_);
   if (!check) {
     distrust(source, check.error(), out);
     start_give_up_clock(now_ns);
   } else if (state_ == State::kWaiting) {
     probed_at(source, seen.ready_bytes, now_ns, out);
-  } else if (*check == CopyRead::Check::kNewPass) {
-    chunks_.lose(source.under_check);
-    source.unreachable = false;
-  } else if (*check == CopyRead::Check::kPending) {
-    chunks_.move(source.under_check, source.unverified);
-    note_progress(source, now_ns);
   } else {
     check_passed_at(source, seen.ready_bytes, now_ns, out);
   }
@@ -294,7 +283,7 @@ void Pull::check_failed_at(PullSource& source, const Error& error, uint64_t now_
   chunks_.move(source.under_check, source.unverified);
   note_failure(source, error, now_ns, out);
   source.checks_failed++;
-  if (source.checks_failed < kChecksFailedMax || source.source.is_record()) return;
+  if (source.checks_failed < kChecksFailedMax) return;
   source.checks_failed = 0;
   chunks_.lose(source.unverified);
 }
@@ -338,7 +327,7 @@ void Pull::expect_sender(uint64_t now_ns) {
 }
 
 // The source has answered a probe, and has nothing new. If it is a sender, its own pull goes on: it
-// may share its link among many objects, or read a record, which is verified only at its end.
+// may share its link among many objects, or wait for a record to be verified.
 bool Pull::waits_for_sender(const PullSource& source, uint64_t now_ns) {
   const bool is_sender = source.state == PullSource::State::kLive && !source.source.is_standby();
   if (!is_sender || lacks_source_ || !has_standby()) return false;
@@ -402,15 +391,14 @@ uint64_t Pull::stalls_at_ns(const PullSource& source) const {
 
 // ---- records ------------------------------------------------------------------------------------
 
-// A record is read only while no whole copy in memory works, and one record at a time, because each
-// holder must read all of its record to verify any of it.
+// A record is read only while no whole copy in memory works, and one record at a time, because a
+// holder may have to read all of its record to verify any of it.
 bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
   if (source.source.is_standby() && !needs_standby(now_ns)) return false;
   if (source.is_avoided && has_sound_source(now_ns)) return false;
   if (!source.source.is_record()) return true;
   const auto merit = [](const PullSource& entry) {
-    return std::pair(!entry.unreachable && !entry.is_avoided,
-                     entry.unverified.count + entry.parts_in_flight);
+    return std::pair(!entry.unreachable && !entry.is_avoided, entry.parts_in_flight);
   };
   const PullSource* best = nullptr;
   for (const PullSource& entry : sources_) {
@@ -428,12 +416,6 @@ bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
   return best == &source;
 }
 
-bool Pull::wants_record_check(const PullSource& source) const {
-  if (source.parts_in_flight > 0) return false;
-  if (source.pass == 0) return chunks_.missing() > 0 && may_use(source, seen_ns_);
-  return source.unverified.count > 0 && chunks_.missing() == 0 && chunks_.in_flight() == 0;
-}
-
 // ---- replaced puts ------------------------------------------------------------------------------
 
 void Pull::outdate(uint64_t now_ns, Actions& out) {
@@ -447,7 +429,7 @@ void Pull::outdate(uint64_t now_ns, Actions& out) {
       slot.use = SourceUse::kAny;
       slot.has_begun = true;
     }
-    // For a copy that has moved, and for a holder of release 0.3.
+    // For a copy that has moved.
     keepers_.push_back(replaced_put_at(entry.source.node, shape_.origin, shape_.transfer_bytes));
   }
   on_sources({}, std::nullopt, now_ns, out);
@@ -737,8 +719,9 @@ void Pull::distrust(PullSource& source, const Error& error, Actions& out) {
 }
 
 void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out) {
-  start_give_up_clock(now_ns);
   const ReadFault fault = fault_of(error, source.source.is_record());
+  if (fault == ReadFault::kVerifying) return note_progress(source, now_ns);
+  start_give_up_clock(now_ns);
   if (fault == ReadFault::kDamaged || fault == ReadFault::kMoved) {
     if (source.state == PullSource::State::kWrong) return;
     distrust(source, error, out);

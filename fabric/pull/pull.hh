@@ -15,7 +15,7 @@
 // whatever cancels or deadlines say: given back early, the memory would by then hold another
 // object.
 //
-// CopyRead decides when the bytes of a chunk are verified. See docs/internals/reads.md.
+// copy_read.hh decides when the bytes of a chunk are verified. See docs/internals/reads.md.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +39,7 @@
 namespace obj {
 
 // One holder, as one pull sees it.
-struct PullSource : CopyRead {
+struct PullSource {
   // Live <-> Withdrawn | Dead; Live -> Wrong; any -> Empty once nothing is due from it.
   enum class State : uint8_t {
     kLive,
@@ -50,7 +50,7 @@ struct PullSource : CopyRead {
   };
 
   PullSource(const Source& source_, const PullOptions& options)
-      : CopyRead{.source = source_},
+      : source(source_),
         retry(uint64_t{options.retry_least_ms} * 1'000'000,
               uint64_t{options.retry_most_ms} * 1'000'000),
         probe(uint64_t{options.probe_least_ms} * 1'000'000,
@@ -62,6 +62,7 @@ struct PullSource : CopyRead {
     return parts_in_flight == 0 && unverified.count == 0 && under_check.count == 0;
   }
 
+  Source source;
   State state = State::kLive;
   bool unreachable = false;      // its last read failed because the connection did
   bool is_avoided = false;       // by FailedPaths, as of the pull's last event
@@ -209,7 +210,6 @@ class Pull {
 
   // Records.
   bool may_use(const PullSource& source, uint64_t now_ns) const;
-  bool wants_record_check(const PullSource& source) const;
 
   // Parts.
   bool has_room(const PullSource& source) const;

@@ -110,8 +110,7 @@ void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
 CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result,
                                        uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
-  // A single read is never of a record, so it needs no pass.
-  if (reader.pull == nullptr && result && *result == ReadProof::kSameGeneration) {
+  if (reader.pull == nullptr && is_proven(result)) {
     const CompletedPart part{reader.source.node, static_cast<uint32_t>(reader.shape.transfer_bytes),
                              true};
     scheduler_.on_completed(reader.read);
@@ -472,7 +471,7 @@ void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint6
   actions_.emplace_back(
       pull_action::PostRead{.ticket = {reader.key, read.part},
                             .id = reader.pull->id(),
-                            .source = reader.pull->sources()[flow.source].address(),
+                            .source = reader.pull->sources()[flow.source].source,
                             .pull_class = flow.pull_class(),
                             .object_offset = read.offset,
                             .destination_offset = reader.destination_offset + read.offset,

@@ -37,9 +37,10 @@ struct ObjectShape {
 // The slot of a copy that is outside its holder's arena: in storage or in the fallback file. The
 // generation of such a *record* is the origin of its put. Only the holder's process can serve it.
 inline constexpr uint32_t kRecordSlot = UINT32_MAX;
-// The holder verifies a record up to this size before it sends any of it. A larger one is read
-// under a *pass*, which the first check names and a last check confirms (docs/internals/spill.md).
-inline constexpr uint64_t kVerifiedRecordBytes = uint64_t{1} << 20;
+
+// A check of a record may be a *claim*: it tells the holder that the reader waits for the object,
+// or has stopped. The reply's ready_bytes is 0 if that holder needs no claims.
+enum class ClaimKind : uint8_t { kNone, kEnd, kByHigherNode, kByLowerNode, kLast = kByLowerNode };
 
 // Added to the generation of a record, it names a put that was replaced while it was read. The
 // holder serves that from its arena. No directory gives such a location, so no later read finds it.
@@ -105,8 +106,7 @@ struct ObjectRecord {
   friend bool operator==(const ObjectRecord&, const ObjectRecord&) = default;
 };
 
-// A holder's slot as it was after the data completions were polled. For a record, `offset` is the
-// current pass, and `ready_bytes` is transfer_bytes once all that was sent under it is verified.
+// A holder's slot as it was after the data completions were polled.
 struct SlotSighting {
   ObjectId id;
   uint64_t generation = 0;

@@ -13,6 +13,7 @@ namespace {
 AnswerKind answer_of(const Error& record_error) {
   const RecordFault fault = record_fault_of(record_error);
   if (fault == RecordFault::kMissing) return AnswerKind::kStale;
+  if (fault == RecordFault::kVerifying) return AnswerKind::kVerifying;
   return fault == RecordFault::kDamaged ? AnswerKind::kDamaged : AnswerKind::kUnreadable;
 }
 
@@ -140,8 +141,8 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
 void ReadAnswerer::ask_record(PeerId peer, Reader& reader, const OrderRecord& order) {
   const uint32_t number = order.number;
   const RecordSource::Ticket ticket = source_.records()->request(
-      {peer, order.id, order.generation, order.extent_offset, order.object_offset, order.size_bytes,
-       order.data_bytes, order.metadata_bytes},
+      {peer, order.id, order.generation, order.object_offset, order.size_bytes, order.data_bytes,
+       order.metadata_bytes, order.claim},
       [this, &reader, number](const Result<RecordReply>& reply) {
         reader.records.at(number).reply = reply;
         reader.replied.push_back(number);

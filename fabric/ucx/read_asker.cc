@@ -94,6 +94,7 @@ void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
   link.unsent.push_back({.number = number,
                          .kind = read.is_check() ? OrderKind::kCheck : OrderKind::kRead,
                          .has_begun = copy.has_begun,
+                         .claim = copy.claim,
                          .reserved = {},
                          .id = copy.id,
                          .slot = copy.slot,
@@ -310,6 +311,7 @@ inline void ReadAsker::complete(Link& link, uint32_t number, const Answer& answe
     case AnswerKind::kCancelled: return fail(read, kHurried);
     case AnswerKind::kDamaged: return fail(read, error_of(RecordFault::kDamaged));
     case AnswerKind::kUnreadable: return fail(read, error_of(RecordFault::kUnreadable));
+    case AnswerKind::kVerifying: return fail(read, error_of(RecordFault::kVerifying));
   }
 }
 

@@ -20,9 +20,10 @@ uint32_t take_header(ByteReader& in, ReadMessageType type) {
 }
 
 bool is_valid(const OrderRecord& order) {
-  if (!is_zero(order.reserved) || order.reserved1 != 0 || order.has_begun > 1) return false;
+  if (order.reserved != 0 || order.reserved1 != 0 || order.has_begun > 1) return false;
+  if (order.claim > ClaimKind::kLast) return false;
   switch (order.kind) {
-    case OrderKind::kRead: return order.size_bytes > 0;
+    case OrderKind::kRead: return order.size_bytes > 0 && order.claim == ClaimKind::kNone;
     case OrderKind::kCheck:
     case OrderKind::kHurry:
       return order.size_bytes == 0 && order.object_offset == 0 && order.data_bytes == 0 &&
@@ -47,6 +48,7 @@ bool take_content(Answer& answer) {
     case AnswerKind::kRefused:
     case AnswerKind::kDamaged:
     case AnswerKind::kUnreadable:
+    case AnswerKind::kVerifying:
     case AnswerKind::kCancelled: return answer.content.empty();
   }
   return false;

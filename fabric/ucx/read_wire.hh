@@ -28,8 +28,9 @@ enum class OrderKind : uint8_t { kRead = 1, kCheck, kHurry };
 struct OrderRecord {
   uint32_t number;
   OrderKind kind;
-  uint8_t has_begun = 0;  // 0 or 1, as in Source
-  uint8_t reserved[2];
+  uint8_t has_begun = 0;               // 0 or 1, as in Source
+  ClaimKind claim = ClaimKind::kNone;  // of a check
+  uint8_t reserved;
   ObjectId id;
   uint32_t slot;
   uint32_t size_bytes;  // > 0 if a read, else 0
@@ -52,7 +53,8 @@ enum class AnswerKind : uint8_t {
   kRefused,
   kCancelled,
   kDamaged,
-  kUnreadable
+  kUnreadable,
+  kVerifying
 };
 
 struct AnswerRecord {

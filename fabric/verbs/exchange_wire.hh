@@ -116,14 +116,13 @@ struct Borrow {
     uint64_t number = 0;
     ObjectId id{};
     uint64_t origin = 0;
-    uint64_t pass = 0;
     uint64_t offset = 0;
     uint32_t size_bytes = 0;
     uint64_t data_bytes = 0;
     uint32_t metadata_bytes = 0;
 
     static auto fields(auto& m) {
-      return std::tie(m.number, m.id, m.origin, m.pass, m.offset, m.size_bytes, m.data_bytes,
+      return std::tie(m.number, m.id, m.origin, m.offset, m.size_bytes, m.data_bytes,
                       m.metadata_bytes);
     }
     bool is_valid() const {

@@ -24,14 +24,9 @@ class RecordBorrower {
 
   // Lower numbers go first. end() must follow, also if the peer goes down.
   void ask(PeerId peer, uint64_t number, const ReadOrder& order) {
-    holders_[peer].unsent[number] = {number,
-                                     order.copy.id,
-                                     order.copy.generation,
-                                     order.copy.offset,
-                                     order.object_offset,
-                                     order.size_bytes,
-                                     order.data_bytes,
-                                     order.metadata_bytes};
+    holders_[peer].unsent[number] = {
+        number,           order.copy.id,    order.copy.generation, order.object_offset,
+        order.size_bytes, order.data_bytes, order.metadata_bytes};
     due_.insert(peer);
   }
   // Confirms or cancels the loan.

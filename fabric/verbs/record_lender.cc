@@ -22,8 +22,7 @@ bool RecordLender::on_borrow(PeerId peer, const Borrow& borrow, uint64_t now_ns)
     Loan& loan = borrower.loans[ask.number];
     loan.id = ask.id;
     loan.ticket = records_.request(
-        {peer, ask.id, ask.origin, ask.pass, ask.offset, ask.size_bytes, ask.data_bytes,
-         ask.metadata_bytes},
+        {peer, ask.id, ask.origin, ask.offset, ask.size_bytes, ask.data_bytes, ask.metadata_bytes},
         [this, &borrower, &loan, number = ask.number](const Result<RecordReply>& reply) {
           loan.reply = reply;
           borrower.replied.push_back(number);

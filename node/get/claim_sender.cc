@@ -103,7 +103,7 @@ void ClaimSender::renew(const ObjectId& id, Entry& entry, uint64_t now_ns) {
 void ClaimSender::send(const ObjectId& id, const Entry& entry, ClaimKind claim) {
   const ReadCookie cookie = PeerTable::cookie_for(PeerTable::Reader::kClaims, ++last_number_);
   posted_.emplace(cookie, Posted{id, entry.holder});
-  const RemoteCopy copy{entry.holder, id, kRecordSlot, entry.origin, static_cast<uint64_t>(claim)};
+  const RemoteCopy copy{entry.holder, id, kRecordSlot, entry.origin, 0, false, claim};
   peers_.post(CheckOrder{cookie, copy});
 }
 

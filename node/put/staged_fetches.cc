@@ -34,7 +34,7 @@ void StagedFetches::start(const directory::commits::Stage& order) {
   const uint64_t now_ns = parts_.store.clock().now_ns();
   fetches_.emplace(++last_fetch_, Fetch{{order.id, put.version},
                                         shape,
-                                        {source},
+                                        source,
                                         order.is_repair ? PullClass::kPrefetch : PullClass::kWait,
                                         now_ns});
   const auto outcome = parts_.admission.submit(spec, {this, last_fetch_}, now_ns, kForeverNs);
@@ -71,27 +71,26 @@ void StagedFetches::on_read_ended(ReadCookie cookie, const Result<ReadProof>& re
   const uint32_t size_bytes = posts_.at(cookie).size_bytes;
   Fetch& fetch = take_post(cookie);
   if (!result) return on_fault(fetch, result.error());
-  driver_.peers().on_delivered(fetch.copy.source.node, via, size_bytes);
-  fetch.is_verified = fetch.is_verified && fetch.copy.is_proven(result, fetch.shape);
+  driver_.peers().on_delivered(fetch.source.node, via, size_bytes);
+  fetch.is_verified = fetch.is_verified && is_proven(result);
 }
 
 // No read was in flight when the check was posted.
 void StagedFetches::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
   Fetch& fetch = take_post(cookie);
   if (!result) return on_fault(fetch, result.error());
-  const auto check = fetch.copy.on_check(*result, fetch.put.id, fetch.shape);
+  const auto check = check_copy(fetch.source, *result, fetch.put.id, fetch.shape);
   if (!check) return on_fault(fetch, check.error());
-  fetch.is_verified = *check == CopyRead::Check::kVerified;
-  fetch.must_repeat = *check == CopyRead::Check::kNewPass;
-  if (*check == CopyRead::Check::kPending) fetch.resume_ns = timer_.now_ns() + kCheckEveryNs / 10;
+  fetch.is_verified = true;
 }
 
 void StagedFetches::on_fault(Fetch& fetch, const Error& error) {
   if (fetch.end || std::exchange(fetch.must_repeat, true)) return;
+  const ReadFault fault = fault_of(error, fetch.source.is_record());
+  if (fault == ReadFault::kVerifying) return;
   fetch.last_fault = error;
-  driver_.peers().on_failed(fetch.copy.source.node, error, timer_.now_ns());
+  driver_.peers().on_failed(fetch.source.node, error, timer_.now_ns());
   fetch.resume_ns = timer_.now_ns() + kCheckEveryNs;
-  const ReadFault fault = fault_of(error, fetch.copy.source.is_record());
   if (fault <= ReadFault::kMoved || ++fetch.faults == kFaultsMax) fetch.end = Reply::kFailed;
 }
 
@@ -114,7 +113,7 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
   }
   if (fetch.posts == 0) fetch.progress_ns = now_ns;
   fetch.progress_ns = driver_.peers().failed_paths().quiet_since_ns(
-      fetch.copy.source.node.node, fetch.copy.source.is_record(), fetch.progress_ns);
+      fetch.source.node.node, fetch.source.is_record(), fetch.progress_ns);
   if (now_ns >= fetch.progress_ns + options_.pull_timeout_ns())
     return stop(number, fetch, Reply::kFailed);
   if (now_ns < fetch.resume_ns) return timer_.fire_by(fetch.resume_ns);
@@ -124,11 +123,9 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
     fetch.must_repeat = false;
     fetch.is_verified = true;
   }
-  const bool lacks_pass = fetch.copy.needs_pass(fetch.shape) && fetch.copy.pass == 0;
   // Like a range, it does not wait for what pulls have taken since its last turn.
   ReadScheduler& scheduler = driver_.manager().scheduler();
-  while (!lacks_pass && fetch.posts < kPostsMax &&
-         fetch.posted_bytes < fetch.shape.transfer_bytes) {
+  while (fetch.posts < kPostsMax && fetch.posted_bytes < fetch.shape.transfer_bytes) {
     const uint64_t turn_ns = std::min(paid_at_ns_, scheduler.ready_at_ns(fetch.pull_class));
     if (turn_ns > now_ns) return timer_.fire_by(turn_ns);
     const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(
@@ -138,13 +135,13 @@ void StagedFetches::advance(uint64_t number, Fetch& fetch, uint64_t now_ns) {
     post(number, fetch, size_bytes);
   }
   if (fetch.posts > 0) return;
-  if (lacks_pass || !fetch.is_verified) return post(number, fetch, 0);
+  if (!fetch.is_verified) return post(number, fetch, 0);
   fetch.end = Reply::kDone;
 }
 
 void StagedFetches::post(uint64_t number, Fetch& fetch, uint32_t size_bytes) {
   const ReadCookie cookie = PeerTable::cookie_for(PeerTable::Reader::kStaged, ++last_post_);
-  const RemoteCopy copy = remote_copy(fetch.put.id, fetch.copy.address());
+  const RemoteCopy copy = remote_copy(fetch.put.id, fetch.source);
   const uint64_t offset = std::exchange(fetch.posted_bytes, fetch.posted_bytes + size_bytes);
   posts_[cookie] = {number, size_bytes};
   fetch.posts++;
@@ -164,7 +161,7 @@ void StagedFetches::stop(uint64_t number, Fetch& fetch, Reply reply) {
   fetch.end = reply;
   parts_.admission.cancel({this, number});
   for (const auto& [cookie, each] : std::map(posts_)) {
-    if (each.fetch == number) driver_.peers().cancel(fetch.copy.source.node, cookie);
+    if (each.fetch == number) driver_.peers().cancel(fetch.source.node, cookie);
   }
   timer_.wake();
 }
@@ -177,7 +174,7 @@ void StagedFetches::finish(const Fetch& fetch) {
     parts_.admission.wake();
   }
   if (fetch.is_cancelled) return;
-  const PullFailure failure{.error = fetch.last_fault, .node = fetch.copy.source.node};
+  const PullFailure failure{.error = fetch.last_fault, .node = fetch.source.node};
   on_ended_(fetch.put, *fetch.end, fetch.end == Reply::kFailed ? to_text(failure) : "");
 }
 

@@ -46,7 +46,7 @@ class StagedFetches : private ReadCompletions, private AdmissionListener {
   struct Fetch {
     directory::PutName put;
     ObjectShape shape;
-    CopyRead copy;
+    Source source;
     PullClass pull_class;
     uint64_t progress_ns;
     std::optional<Placement> room{};

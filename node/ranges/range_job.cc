@@ -420,7 +420,6 @@ void RangeJob::post(uint32_t index, bool is_check) {
     if (!is_check) return sources_.peers->post(order);
     return sources_.peers->post(CheckOrder{order.cookie, order.copy});
   }
-  if (is_check) order.size_bytes = 0;
   if (entry.path == Path::kOwnRecord) return sources_.records.post(order, nullptr);
   const directory::ObjectShape& shape = entry.located.shape;
   const SpilledObject record{{order.copy.id, shape.origin, shape.data_bytes, shape.metadata_bytes,

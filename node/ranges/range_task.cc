@@ -22,7 +22,7 @@ void RangeTask::begin(const session::RangeRequest& request, std::optional<uint32
 void RangeTask::forget_failures() {
   result_ = {};
   result_.verdict = RangeVerdict::kAbsent;
-  read_ = {};
+  source_ = {};
   has_failed_ = false;
 }
 
@@ -47,15 +47,15 @@ bool RangeTask::set_put(const ObjectShape& shape, Placing placing) {
 }
 
 RangeTask::Next RangeTask::use(const Source& source) {
-  read_ = {.source = source};
-  read_.source.has_begun = has_begun() && begun_ == shape_.origin;
-  return read_.needs_pass(shape_) ? Next::kPostCheck : Next::kPostRead;
+  source_ = source;
+  source_.has_begun = has_begun() && begun_ == shape_.origin;
+  return Next::kPostRead;
 }
 
 RangeTask::Next RangeTask::use_replaced(SourceNode holder, const ObjectShape& successor) {
   result_ = {successor.data_bytes, successor.version, successor.origin, RangeVerdict::kOutside, {}};
   shape_ = {};  // the sizes of the replaced put are unknown
-  read_ = {.source = replaced_put_at(holder, std::exchange(begun_, 0).value_or(0), 0)};
+  source_ = replaced_put_at(holder, std::exchange(begun_, 0).value_or(0), 0);
   return request_.size_bytes > 0 ? Next::kPostRead : end_replaced(true);
 }
 
@@ -68,7 +68,7 @@ RangeTask::Next RangeTask::end_replaced(bool is_read) {
 
 ReadOrder RangeTask::order(ReadCookie cookie, std::byte* destination) const {
   return {.cookie = cookie,
-          .copy = remote_copy(id_, read_.address()),
+          .copy = remote_copy(id_, source_),
           .object_offset = request_.offset,
           .size_bytes = request_.size_bytes,
           .destination = destination,
@@ -77,20 +77,15 @@ ReadOrder RangeTask::order(ReadCookie cookie, std::byte* destination) const {
 }
 
 RangeTask::Next RangeTask::on_read_done(const Result<ReadProof>& result) {
-  if (source().is_replaced_put())
-    return end_replaced(result && *result == ReadProof::kSameGeneration);
+  if (source().is_replaced_put()) return end_replaced(is_proven(result));
   if (!result) return fail(fault_of(result.error(), source().is_record()));
-  read_.source.has_begun |= *result == ReadProof::kAccepted;
-  return read_.is_proven(result, shape_) ? succeed() : Next::kPostCheck;
+  source_.has_begun |= *result == ReadProof::kAccepted;
+  return is_proven(result) ? succeed() : Next::kPostCheck;
 }
 
-// Only the check that names the first pass comes before a read.
 RangeTask::Next RangeTask::on_check_done(const Result<SlotSighting>& result) {
   if (!result) return fail(fault_of(result.error(), source().is_record()));
-  const Result<CopyRead::Check> check = read_.on_check(*result, id_, shape_);
-  if (!check) return fail(ReadFault::kMoved);
-  if (*check == CopyRead::Check::kVerified) return succeed();
-  return *check == CopyRead::Check::kNewPass ? Next::kPostRead : Next::kPostCheck;
+  return check_copy(source_, *result, id_, shape_) ? succeed() : fail(ReadFault::kMoved);
 }
 
 RangeTask::Next RangeTask::succeed() {
@@ -100,6 +95,7 @@ RangeTask::Next RangeTask::succeed() {
 
 RangeTask::Next RangeTask::fail(ReadFault fault) {
   switch (fault) {
+    case ReadFault::kVerifying: return Next::kPostRead;
     case ReadFault::kDamaged: note_failure(RangeVerdict::kDamaged); break;
     case ReadFault::kMoved: note_failure(RangeVerdict::kMoved); break;
     case ReadFault::kUnreachable: note_failure(RangeVerdict::kUnreachable); break;
@@ -109,7 +105,7 @@ RangeTask::Next RangeTask::fail(ReadFault fault) {
   }
   if (fault != ReadFault::kMoved || source().is_record() || !begun_) return Next::kPickSource;
   // The put may have been replaced since the lookup.
-  read_ = {.source = replaced_put_at(source().node, shape_.origin, 0)};
+  source_ = replaced_put_at(source().node, shape_.origin, 0);
   return Next::kPostRead;
 }
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/ranges/range_task.hh -- one attempt to read a byte range, and its verdict. Pure.
 //
-//   a copy in memory, a small record    Reading -> (Checking, if the read proved nothing) -> Done
-//   a large record                      Opening -> Reading -> Checking -> Done
+//   Reading -> (Checking, if the read proved nothing) -> Done
 //
 // After a failure the range needs another source, and is read from the start.
 #pragma once
@@ -60,7 +59,7 @@ class RangeTask {
 
   ReadOrder order(ReadCookie cookie, std::byte* destination) const;
   const ObjectId& id() const { return id_; }
-  const Source& source() const { return read_.source; }
+  const Source& source() const { return source_; }
   const session::RangeRequest& request() const { return request_; }
   session::RangeResult& result() { return result_; }
   bool is_whole() const { return request_.size_bytes == shape_.data_bytes; }
@@ -77,7 +76,7 @@ class RangeTask {
   session::RangeResult result_{};
   ObjectId id_;
   ObjectShape shape_;
-  CopyRead read_;
+  Source source_;
   std::optional<uint32_t> begun_;
   bool has_failed_ = false;
 };

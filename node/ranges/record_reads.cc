@@ -53,7 +53,7 @@ void RecordReads::step(uint64_t now_ns) {
 bool RecordReads::may_read_directly(const ReadOrder& order, uint64_t now_ns) const {
   const uint64_t offset = order.object_offset;
   const auto address = reinterpret_cast<uintptr_t>(order.destination);
-  if (order.size_bytes == 0 || offset % kSpillBlock != 0 || address % kSpillBlock != 0) {
+  if (offset % kSpillBlock != 0 || address % kSpillBlock != 0) {
     return false;
   }
   const SpilledObject* const record = server_.window().find_record(order.copy.id);
@@ -96,7 +96,7 @@ void RecordReads::on_direct_read(Posted& posted, const Result<void>& result) {
     return read_through_window(posted);
   }
   counters_.direct_bytes += posted.order.size_bytes;
-  end(posted, SlotSighting{});
+  end(posted, {});
 }
 
 void RecordReads::read_through_window(Posted& posted) {
@@ -104,18 +104,17 @@ void RecordReads::read_through_window(Posted& posted) {
   const ReadOrder& order = posted.order;
   const RecordRequest request{.id = order.copy.id,
                               .origin = order.copy.generation,
-                              .pass = order.copy.offset,
                               .offset = order.object_offset,
                               .size_bytes = order.size_bytes};
   posted.ticket = server_.request(request, [this, &posted](const Result<RecordReply>& reply) {
     if (!reply) return end(posted, std::unexpected(reply.error()));
     std::copy_n(reply->bytes.data(), reply->bytes.size(), posted.order.destination);
     counters_.copied_bytes += reply->bytes.size();
-    end(posted, reply->sighting);
+    end(posted, {});
   });
 }
 
-void RecordReads::end(Posted& posted, const Result<SlotSighting>& result) {
+void RecordReads::end(Posted& posted, const Result<void>& result) {
   posted.result = result;
   ended_.push_back(posted.order.cookie);
   timer_.wake();
@@ -126,8 +125,7 @@ void RecordReads::complete(ReadCookie cookie) {
   if (posted.ticket) server_.release(*posted.ticket);
   const ObjectId& id = posted.order.copy.id;
   if (posted.is_foreign && --foreign_.at(id).readers == 0) foreign_.erase(id);
-  const Result<SlotSighting>& result = *posted.result;
-  if (posted.order.size_bytes == 0) return completions_.on_check_done(cookie, result);
+  const Result<void>& result = *posted.result;
   if (!result) return completions_.on_read_done(cookie, std::unexpected(result.error()));
   completions_.on_read_done(cookie, ReadProof::kSameGeneration);
 }

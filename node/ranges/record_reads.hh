@@ -33,7 +33,7 @@ class RecordReads {
  public:
   RecordReads(NodeParts& parts, ReadCompletions& completions);
 
-  // An order of no bytes is a check. `foreign`: the record, if another node wrote it to shared
+  // `foreign`: the record, if another node wrote it to shared
   // storage. Each order completes once, from a timer; until then its destination may be written.
   void post(const ReadOrder& order, const SpilledObject* foreign);
   // Makes the order fail soon, or when the disk lets go of its destination.
@@ -49,7 +49,7 @@ class RecordReads {
     uint16_t store = 0;                            // of a direct read
     RangeSums sums{};                              // the same
     std::optional<RecordSource::Ticket> ticket{};  // nothing: not requested, or released
-    std::optional<Result<SlotSighting>> result{};
+    std::optional<Result<void>> result{};
   };
   // The direct reads of one spill directory.
   struct Disk {
@@ -62,7 +62,7 @@ class RecordReads {
   void read_directly(Posted& posted);
   void on_direct_read(Posted& posted, const Result<void>& result);
   void read_through_window(Posted& posted);
-  void end(Posted& posted, const Result<SlotSighting>& result);
+  void end(Posted& posted, const Result<void>& result);
   void complete(ReadCookie cookie);
 
   ReadCompletions& completions_;

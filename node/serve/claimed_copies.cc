@@ -22,9 +22,8 @@ ClaimedCopies::~ClaimedCopies() {
 
 bool ClaimedCopies::on_claim(const RecordRequest& request, uint64_t now_ns) {
   if (parts_.storage != nullptr) return false;
-  const auto claim = static_cast<ClaimKind>(request.pass);
   const std::pair key(request.id, request.reader);
-  if (claim == ClaimKind::kEnd) {
+  if (request.claim == ClaimKind::kEnd) {
     if (const auto found = claims_.find(key); found != claims_.end()) erase(found);
     return true;
   }
@@ -38,7 +37,7 @@ bool ClaimedCopies::on_claim(const RecordRequest& request, uint64_t now_ns) {
   if (claims_.size() >= kClaimsMax && !claims_.contains(key)) return true;
   Entry& entry = claims_[key];
   entry.expires_ns = now_ns + kClaimNs;
-  entry.is_of_lower_node = claim == ClaimKind::kByLowerNode;
+  entry.is_of_lower_node = request.claim == ClaimKind::kByLowerNode;
   fit_pin(request.id, entry);
   timer_.wake();
   return true;

@@ -10,19 +10,17 @@
 namespace obj {
 namespace {
 
-static_assert(kVerifiedRecordBytes == kPieceBytes && kRecordSlot == directory::kSpilledSlot);
+using Verdict = RecordVerifier::Verdict;
+
+static_assert(kRecordSlot == directory::kSpilledSlot);
 static_assert(kRecordReadBytesMax + 2 * kPieceBytes <= RecordWindow::kBytes);
 
 constexpr Error kNoSuchRecord = error_of(RecordFault::kMissing);
 constexpr Error kRecordDamaged = error_of(RecordFault::kDamaged);
 constexpr Error kRecordUnreadable = error_of(RecordFault::kUnreadable);
 
-Error for_reader(const Error& error) { return error_of(record_fault_of(error)); }
-
-RecordWindow::Range::From copy_for(const RecordPasses::Pass& pass) {
-  using enum RecordWindow::Range::From;
-  return pass.is_second ? kSecondCopy : kRecord;
-}
+// Only the code counts, so that no errno of storage is taken for RecordFault::kVerifying.
+Error for_reader(const Error& error) { return error_of(record_fault_of({error.code})); }
 
 }  // namespace
 
@@ -58,7 +56,8 @@ void RecordServer::give_back(Request& request) {
 
 void RecordServer::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  passes_.step(now_ns);
+  verdicts_.step(now_ns);
+  for (const auto& [ticket, reply] : std::exchange(pieces_read_, {})) on_piece_read(ticket, reply);
   for (const RecordWindow::BufferPtr& buffer : window_.step(now_ns)) {
     for (const Ticket ticket : std::exchange(buffer->waiting, {})) {
       if (const auto found = requests_.find(ticket); found != requests_.end())
@@ -70,7 +69,7 @@ void RecordServer::step(uint64_t now_ns) {
       enqueue(ticket, found->second.what.reader);
   }
   begin_waiting();
-  timer_.fire_by(std::min(window_.next_deadline_ns(), passes_.next_deadline_ns()));
+  timer_.fire_by(std::min(window_.next_deadline_ns(), verdicts_.next_deadline_ns()));
 }
 
 // ---- whose request begins -----------------------------------------------------------------------
@@ -104,7 +103,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
     request.done(std::unexpected(for_reader(error)));
     return true;
   };
-  if (request.what.size_bytes == 0 && is_claim(request.what.pass)) {
+  if (request.what.claim != ClaimKind::kNone) {
     const bool needs_claims = claims_->on_claim(request.what, now_ns_);
     request.done(
         RecordReply{.sighting = {.id = request.what.id, .ready_bytes = needs_claims ? 1U : 0U}});
@@ -117,27 +116,24 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
   const std::optional<Object> object = find(request.what);
   if (!object || !has_stated_sizes(request.what, object->copy)) return fail(kNoSuchRecord);
   request.object = *object;
-  std::optional<Range> range;
-  if (request.what.size_bytes > 0) {
-    const Result<Range> asked = range_of_read(request);
-    if (!asked) return fail(asked.error());
-    range = *asked;
-  } else if (range = range_of_check(request); !range) {
-    // A first check also asks whether reads would be served.
-    const bool is_about_storage = request.what.pass == 0 && !object->is_in_memory;
-    if (is_about_storage && !window_.can_read(*window_.find_record(object->copy.id))) {
+  if (request.what.size_bytes == 0) {
+    // A check also asks whether reads would be served.
+    const SpillCopy& copy = object->copy;
+    if (!object->is_in_memory && !window_.can_read(*window_.find_record(copy.id))) {
       return fail(kRecordUnreadable);
     }
-    reply_to_check(request);
+    request.done(RecordReply{.sighting = {copy.id, copy.origin, 0, copy.data_bytes,
+                                          copy.metadata_bytes, object->payload_bytes}});
     return true;
   }
+  const Result<Range> range = range_of_read(request);
+  if (!range) return fail(range.error());
   const Result<RecordWindow::BufferPtr> buffer = window_.acquire(*range);
   if (!buffer) return fail(buffer.error());
   if (*buffer == nullptr) return false;
   request.buffer = *buffer;
-  request.charged_bytes = request.buffer->users == 1
-                              ? request.buffer->weight_bytes()
-                              : std::max<uint64_t>(request.what.size_bytes, 1);
+  request.charged_bytes =
+      request.buffer->users == 1 ? request.buffer->weight_bytes() : request.what.size_bytes;
   readers_.at(request.what.reader).held_bytes += request.charged_bytes;
   read_ahead(request, *range);
   if (request.buffer->result) {
@@ -148,7 +144,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
   return true;
 }
 
-// Its bytes are in the arena, so they need no window, and any pass of theirs is intact.
+// Its bytes are in the arena, so they need no window.
 Result<RecordReply> RecordServer::serve_replaced(Request& request) {
   const RecordRequest& what = request.what;
   const std::optional<Placement> put =
@@ -164,7 +160,6 @@ Result<RecordReply> RecordServer::serve_replaced(Request& request) {
   return RecordReply{.bytes = parts_.arena.subspan(put->offset + what.offset, what.size_bytes),
                      .sighting = {.id = what.id,
                                   .generation = what.origin,
-                                  .offset = 1,
                                   .data_bytes = put->data_bytes,
                                   .metadata_bytes = put->metadata_bytes,
                                   .ready_bytes = whole_bytes}};
@@ -208,10 +203,9 @@ Result<RecordServer::Range> RecordServer::range_of_read(const Request& request) 
   cut_at(kPieceBytes);
   if (object.is_in_memory) {
     range.from = Range::From::kMemory;
-  } else if (object.needs_pass()) {
-    const RecordPasses::Pass& pass = passes_.current(object.copy, now_ns_);
-    if (pass.is_damaged()) return std::unexpected(kRecordDamaged);
-    range.from = copy_for(pass);
+  } else if (const RecordVerdicts::Entry* const known = verdicts_.use(object.copy, now_ns_)) {
+    if (known->verifier.verdict() == Verdict::kDamaged) return std::unexpected(kRecordDamaged);
+    range.from = known->from;
   }
   if (object.is_in_memory || reads_blocks(request, range)) cut_at(kSpillBlock);
   return range;
@@ -226,31 +220,11 @@ bool RecordServer::reads_blocks(const Request& request, const Range& pieces) con
          parts_.storage->has_block_sums(*window_.find_record(what.id)) && !window_.contains(pieces);
 }
 
-// The reader got some chunks elsewhere, and the record's checksum needs those pieces too. Nothing:
-// the check can be answered at once.
-std::optional<RecordServer::Range> RecordServer::range_of_check(const Request& request) {
-  const Object& object = request.object;
-  if (!object.needs_pass()) return std::nullopt;
-  RecordPasses::Pass& pass = passes_.current(object.copy, now_ns_);
-  const bool lacks_pieces =
-      !pass.verifier.is_empty() && pass.verifier.verdict() == RecordVerifier::Verdict::kIncomplete;
-  if (pass.number != request.what.pass || !lacks_pieces) return std::nullopt;
-  if (!object.has_record) {
-    passes_.forget(object.copy);
-    return std::nullopt;
-  }
-  const uint64_t offset = pass.verifier.missing_offset(object.payload_bytes);
-  // Never the whole payload, which would come without its sums.
-  const uint64_t bytes_max = offset == 0 ? kPieceBytes : kRecordReadBytesMax;
-  return Range{object.copy.id, object.copy.origin, copy_for(pass), offset,
-               std::min(bytes_max, object.payload_bytes - offset)};
-}
-
 // A pull reads in ascending order, and starts with too few reads in flight to hide a slow store.
 void RecordServer::read_ahead(const Request& request, Range range) {
   const bool repeats =
       range.size_bytes == kPieceBytes || range.size_bytes == request.what.size_bytes;
-  if (range.from == Range::From::kMemory || request.what.size_bytes == 0 || !repeats) return;
+  if (range.from == Range::From::kMemory || !repeats) return;
   if (range.offset % kPieceBytes != 0 || range.size_bytes % kPieceBytes != 0) return;
   // A pull reads the start of each piece, and a small range mostly does not.
   if (request.what.offset - range.offset >= request.what.size_bytes) return;
@@ -283,35 +257,79 @@ void RecordServer::finish(Ticket ticket, Request& request) {
     timer_.wake();
     return give_back(request);
   }
-  const SpillCopy& copy = request.object.copy;
-  if (buffer.sums.piece_count > 0 && passes_.add(copy, what.pass, buffer.sums, now_ns_)) {
-    parts_.storage->on_damage_found(copy);
-  }
-  if (what.size_bytes == 0) {
-    reply_to_check(request);
-    return give_back(request);
+  // Memory and whole payloads yield no pieces, and need no checksum here.
+  const bool is_verified =
+      buffer.sums.piece_count == 0 || buffer.sums.blocks == RangeSums::Blocks::kIntact;
+  if (!is_verified && what.reader != kOwnReader && !add_pieces(request)) {
+    request.held_since_ns = now_ns_;
+    held_back_.push_back(ticket);
+    give_back(request);
+    return verify(request.object);
   }
   const auto bytes = buffer.memory.bytes().subspan(what.offset - buffer.range.offset);
   request.done(RecordReply{.bytes = bytes.first(what.size_bytes)});
 }
 
-void RecordServer::reply_to_check(Request& request) {
-  const Object& object = request.object;
-  SlotSighting sighting{.id = object.copy.id,
-                        .generation = object.copy.origin,
-                        .data_bytes = object.copy.data_bytes,
-                        .metadata_bytes = object.copy.metadata_bytes,
-                        .ready_bytes = object.payload_bytes};
-  if (object.needs_pass()) {
-    const RecordPasses::Pass& pass = passes_.current(object.copy, now_ns_);
-    if (pass.is_damaged()) return request.done(std::unexpected(kRecordDamaged));
-    // An empty pass has sent only bytes that were verified before.
-    const bool is_verified =
-        pass.verifier.is_empty() || pass.verifier.verdict() == RecordVerifier::Verdict::kIntact;
-    sighting.offset = pass.number;
-    if (!is_verified) sighting.ready_bytes = 0;
+// ---- records that are verified whole ------------------------------------------------------------
+
+// Whether the record's checksum is now known to cover the pieces in the request's buffer.
+bool RecordServer::add_pieces(const Request& request) {
+  const RecordWindow::Buffer& buffer = *request.buffer;
+  const SpillCopy& copy = request.object.copy;
+  if (verdicts_.add(copy, buffer.range.from, buffer.sums, now_ns_)) {
+    parts_.storage->on_damage_found(copy);
   }
-  request.done(RecordReply{.sighting = sighting});
+  const RecordVerdicts::Entry& known = *verdicts_.use(copy, now_ns_);
+  return known.from == buffer.range.from && known.verifier.verdict() == Verdict::kIntact;
+}
+
+// Reads the next piece that the record's checksum lacks. If there is none, the requests that were
+// held back begin again.
+void RecordServer::verify(const Object& object) {
+  const SpillCopy& copy = object.copy;
+  const Put put{copy.id, copy.origin};
+  if (verifying_.contains(put)) return;
+  RecordVerdicts::Entry* const known = verdicts_.use(copy, now_ns_);
+  if (object.is_in_memory || known == nullptr || known->verifier.is_empty() ||
+      known->verifier.verdict() != Verdict::kIncomplete) {
+    std::erase_if(held_back_, [&](Ticket ticket) {
+      const auto held = requests_.find(ticket);
+      if (held != requests_.end() && held->second.put() != put) return false;
+      repeats_.push_back(ticket);
+      return true;
+    });
+    return timer_.wake();
+  }
+  verifying_.insert(put);
+  const uint64_t offset = known->verifier.missing_offset(object.payload_bytes);
+  const auto size_bytes =
+      static_cast<uint32_t>(std::min(kPieceBytes, object.payload_bytes - offset));
+  const Ticket ticket = request({kOwnReader, copy.id, copy.origin, offset, size_bytes}, nullptr);
+  Request& own = requests_.at(ticket);
+  own.needs_pieces = true;
+  own.done = [this, ticket](const Result<RecordReply>& reply) {
+    pieces_read_.emplace_back(ticket, reply);
+    timer_.wake();
+  };
+}
+
+// Readers hear of a verification only when storage delivers, so they still notice a silent one.
+void RecordServer::on_piece_read(Ticket ticket, const Result<RecordReply>& reply) {
+  const Request& own = requests_.at(ticket);
+  verifying_.erase(own.put());
+  if (reply && !own.object.is_in_memory) add_pieces(own);
+  if (reply) verify(own.object);
+  std::erase_if(held_back_, [&](Ticket each) {
+    const auto held = requests_.find(each);
+    if (held == requests_.end()) return true;
+    const Request& waiting = held->second;
+    if (reply ? now_ns_ < waiting.held_since_ns + kHeldBackNs : waiting.put() != own.put()) {
+      return false;
+    }
+    waiting.done(std::unexpected(reply ? error_of(RecordFault::kVerifying) : reply.error()));
+    return true;
+  });
+  release(ticket);
 }
 
 }  // namespace obj

@@ -665,9 +665,9 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
 
 TEST(GoldenMessages, reads) {
   ucx::ReadMessageWriter orders(ucx::ReadMessageType::kOrders);
-  orders.add({1, ucx::OrderKind::kHurry, 0, {}, kId, 2, 4, 5, 6, 7, 8, 9});
+  orders.add({1, ucx::OrderKind::kHurry, 0, ClaimKind::kEnd, {}, kId, 2, 4, 5, 6, 7, 8, 9});
   expect_bytes(orders.message(),
-               "01000100000000000100000003000000a1a200000000000000000000000000000200000004000000"
+               "01000100000000000100000003000100a1a200000000000000000000000000000200000004000000"
                "05000000000000000600000000000000070000000000000008000000000000000900000000000000");
   ucx::ReadMessageWriter answers(ucx::ReadMessageType::kAnswers);
   answers.add_answer(2, ucx::AnswerKind::kData, from_hex("b1b2"));
@@ -705,9 +705,9 @@ TEST(GoldenMessages, verbs_refusal_and_reading) {
   Goldens<verbs::ExchangeMessage> some;
   some.expect(verbs::Refusal{1, "why"}, "020900010000000300776879");
   some.expect(verbs::Reading{{{1, 2}}}, "03100001000c00010000000200000000000000");
-  some.expect(verbs::Borrow{{1}, {{2, kId, 3, 4, 5, 6, 7, 8}}},
-              "054e0001000100000000000000010040000200000000000000a1a2000000000000000000000000000003"
-              "000000000000000400000000000000050000000000000006000000070000000000000008000000");
+  some.expect(verbs::Borrow{{1}, {{2, kId, 3, 5, 6, 7, 8}}},
+              "05460001000100000000000000010038000200000000000000a1a2000000000000000000000000000003"
+              "00000000000000050000000000000006000000070000000000000008000000");
   some.expect(verbs::Lent{{{1, verbs::Lent::Place{3, 4, 5}, RecordFault::kUnreadable}}},
               "062400010020000100000000000000011400030000000400000000000000050000000000000002");
 }

@@ -190,12 +190,12 @@ class FakeReads : public ReadTransport {
     const ReadOrder& read = flight.read;
     if (flight.reply == nullptr) {
       const RemoteCopy& copy = flight.copy();
-      if (is_claim(copy.offset) && !fabric_.carries_claims)
+      if (copy.claim != ClaimKind::kNone && !fabric_.carries_claims)
         return complete(flight, ErrorCode::kTimeout);
       flight.reply = std::make_shared<std::optional<Result<RecordReply>>>();
       flight.ticket = owner.source_->records()->request(
-          {self_.node, copy.id, copy.generation, copy.offset, read.object_offset, read.size_bytes,
-           read.data_bytes, read.metadata_bytes},
+          {self_.node, copy.id, copy.generation, read.object_offset, read.size_bytes,
+           read.data_bytes, read.metadata_bytes, copy.claim},
           [reply = flight.reply](const Result<RecordReply>& given) { *reply = given; });
     }
     if (!*flight.reply || --flight.steps_left > 0) return false;
@@ -203,7 +203,7 @@ class FakeReads : public ReadTransport {
       return complete(flight, ErrorCode::kDisconnected);
     }
     const Result<RecordReply>& reply = **flight.reply;
-    if (!reply) return complete(flight, reply.error().code);
+    if (!reply) return complete(flight, reply.error().code, reply.error().system_errno);
     if (flight.is_check) {
       completions_->on_check_done(flight.cookie(), reply->sighting);
     } else {
@@ -257,8 +257,8 @@ class FakeReads : public ReadTransport {
     return true;
   }
 
-  bool complete(const Flight& flight, ErrorCode code) {
-    const Error why{code, 0, "fake read"};
+  bool complete(const Flight& flight, ErrorCode code, int system_errno = 0) {
+    const Error why{code, system_errno, "fake read"};
     if (flight.is_check) {
       completions_->on_check_done(flight.cookie(), std::unexpected(why));
     } else {

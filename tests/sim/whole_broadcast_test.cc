@@ -250,9 +250,9 @@ TEST_F(WholeBroadcast, a_spilled_object_is_read_from_storage_once) {
   expect_repair();
 }
 
-// Its first reader shows no byte for 6 s.
+// Its first reader takes 6 s.
 TEST_F(WholeBroadcast, a_record_that_takes_long_to_read_is_read_once) {
-  bytes_ = kVerifiedRecordBytes + kBytes;
+  bytes_ = kPieceBytes + kBytes;
   start(&disk_);
   put_and_spill();
   for (uint32_t reader = 2; reader <= 4; reader++) {

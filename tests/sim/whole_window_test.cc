@@ -277,6 +277,35 @@ TEST_F(Window, a_damaged_record_is_replaced_by_its_second_copy_or_another_nodes)
   for (uint32_t id = 1; id <= 3; id++) expect_got(ask(kReader, id));
 }
 
+// It takes longer than any of the reader's limits.
+TEST_F(Window, a_get_outlasts_the_verification_of_a_record_without_block_sums) {
+  cluster.step_ns = 10'000'000;
+  store(1, 60 * kMiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
+  start(kReader, 61 * kMiB);
+  const Asked get = ask(kReader, 1);
+  for (int piece = 0; piece < 55; piece++) {
+    cluster.run_ms(800);
+    holder().tier->complete(1);
+  }
+  EXPECT_EQ(reader().objects.pulled_bytes(), 0U);
+  holder().disk_completions_max = SIZE_MAX;
+  expect_got(get, 30'000);
+}
+
+TEST_F(Window, a_record_that_is_damaged_after_its_verification_gives_no_wrong_byte) {
+  for (const uint32_t id : {1U, 2U}) store(id, 3 * kMiB).has_second_copy = id == 2;
+  start(kHolder, 64 * kKiB);
+  start(kReader, 7 * kMiB);
+  for (const uint32_t id : {1U, 2U}) expect_got(ask(kReader, id));
+  cluster.kill_node(kReader);
+  expect_empty_window();
+  for (auto& [offset, record] : disks[kHolder].records) record.is_damaged = true;
+  start(3, 7 * kMiB);
+  EXPECT_EQ(await(ask(3, 1)).completion.outcome, Outcome::kDamaged);
+  expect_got(ask(3, 2));
+}
+
 TEST_F(Window, storage_that_is_slow_or_fails_for_a_while_delays_the_get) {
   store(1, 3 * kMiB);
   store(2, kKiB);
@@ -357,7 +386,6 @@ TEST_F(Window, answers_any_request_once_and_only_with_the_objects_bytes) {
         .reader = static_cast<uint32_t>(random() % 5),
         .id = whole_id(static_cast<uint32_t>(any_of({1, 1, 1, 2}))),
         .origin = any_of({1, 1, 1, 0, (uint64_t{1} << 32) + 1}),
-        .pass = any_of({0, 1, 2, UINT64_MAX}),
         .offset = any_of({0, kMiB - 1, payload.size() - 1, payload.size(), UINT64_MAX}),
         .size_bytes = static_cast<uint32_t>(any_of({0, 1, 2, kMiB, UINT32_MAX}))};
     open[number] = records.request(request, [&, request, number](const Result<RecordReply>& reply) {

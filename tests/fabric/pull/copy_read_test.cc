@@ -14,9 +14,7 @@
 namespace obj::copy_read_test {
 namespace {
 
-using Check = CopyRead::Check;
-
-constexpr uint64_t kBytes = 2 * kVerifiedRecordBytes;
+constexpr uint64_t kBytes = 2 << 20;
 
 ObjectShape sized(uint64_t bytes) { return {.data_bytes = bytes, .transfer_bytes = bytes}; }
 
@@ -28,12 +26,8 @@ Source in_storage(uint32_t node) {
   return {.node = {node, 1}, .slot = kRecordSlot, .generation = 7, .ready_bytes = kBytes};
 }
 
-SlotSighting sighting(uint64_t offset, uint64_t ready_bytes = kBytes) {
-  return {.id = {},
-          .generation = 7,
-          .offset = offset,
-          .data_bytes = kBytes,
-          .ready_bytes = ready_bytes};
+SlotSighting sighting(uint64_t offset) {
+  return {.id = {}, .generation = 7, .offset = offset, .data_bytes = kBytes, .ready_bytes = kBytes};
 }
 
 // The holders that any turn chooses.
@@ -47,8 +41,7 @@ std::set<uint32_t> chosen(const std::vector<Source>& sources, const FailedPaths&
 }
 
 TEST(CopyRead, a_check_verifies_only_the_copy_that_the_location_promised) {
-  CopyRead read{.source = in_memory(1)};
-  EXPECT_EQ(read.on_check(sighting(64), {}, sized(kBytes)), Check::kVerified);
+  EXPECT_TRUE(check_copy(in_memory(1), sighting(64), {}, sized(kBytes)));
   std::vector<SlotSighting> others(6, sighting(64));
   others[0].generation++;
   others[1].id.bytes[0] = 1;
@@ -56,20 +49,8 @@ TEST(CopyRead, a_check_verifies_only_the_copy_that_the_location_promised) {
   others[3].data_bytes++;
   others[4].metadata_bytes++;
   others[5].ready_bytes--;
-  for (const SlotSighting& seen : others) EXPECT_FALSE(read.on_check(seen, {}, sized(kBytes)));
-}
-
-TEST(CopyRead, a_large_record_counts_only_when_its_holder_confirms_the_same_pass) {
-  CopyRead read{.source = in_storage(1)};
-  const ObjectShape shape = sized(kBytes);
-  EXPECT_TRUE(read.is_proven(ReadProof::kSameGeneration, sized(kVerifiedRecordBytes)));
-  EXPECT_FALSE(read.is_proven(ReadProof::kSameGeneration, shape));
-  EXPECT_FALSE(read.on_check(sighting(0), {}, shape));
-  EXPECT_EQ(read.on_check(sighting(5), {}, shape), Check::kNewPass);
-  EXPECT_EQ(read.address().offset, 5U);
-  EXPECT_EQ(read.on_check(sighting(5, 0), {}, shape), Check::kPending);
-  EXPECT_EQ(read.on_check(sighting(6), {}, shape), Check::kNewPass);
-  EXPECT_EQ(read.on_check(sighting(6), {}, shape), Check::kVerified);
+  for (const SlotSighting& seen : others)
+    EXPECT_FALSE(check_copy(in_memory(1), seen, {}, sized(kBytes)));
 }
 
 TEST(CopyRead, only_a_record_can_be_damaged) {

@@ -91,7 +91,8 @@ TEST(ReadWire, orders_that_make_no_sense_are_refused) {
   EXPECT_TRUE(refused([](OrderRecord& order) { order.kind = OrderKind::kCheck; }));
   EXPECT_TRUE(refused([](OrderRecord& order) { order.kind = static_cast<OrderKind>(0); }));
   EXPECT_TRUE(refused([](OrderRecord& order) { order.kind = static_cast<OrderKind>(4); }));
-  EXPECT_TRUE(refused([](OrderRecord& order) { order.reserved[1] = 1; }));
+  EXPECT_TRUE(refused([](OrderRecord& order) { order.reserved = 1; }));
+  EXPECT_TRUE(refused([](OrderRecord& order) { order.claim = ClaimKind::kEnd; }));
   EXPECT_TRUE(refused([](OrderRecord& order) { order.has_begun = 2; }));
 }
 

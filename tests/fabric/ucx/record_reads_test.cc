@@ -61,13 +61,22 @@ TEST_F(RecordReads, are_answered_out_of_order_and_split_if_large) {
 
 TEST_F(RecordReads, carry_the_holders_errors) {
   RecordSource::Ticket ticket = 0;
-  for (const ErrorCode code : {ErrorCode::kStale, ErrorCode::kInvalid, ErrorCode::kTimeout}) {
+  using enum RecordFault;
+  for (const RecordFault fault : {kMissing, kDamaged, kUnreadable, kVerifying}) {
     read(++ticket, large);
     ASSERT_TRUE(run([&] { return records.last == ticket; }));
-    records.open.at(ticket).second(std::unexpected(Error{code}));
-    EXPECT_EQ(error_of(ticket), code);
+    records.open.at(ticket).second(std::unexpected(obj::error_of(fault)));
+    ASSERT_EQ(error_of(ticket), obj::error_of(fault).code);
+    EXPECT_EQ(record_fault_of(reader->completions.reads.at(ticket).error()), fault);
     EXPECT_TRUE(records.open.empty());
   }
+}
+
+TEST_F(RecordReads, carry_a_claim) {
+  reader->transport().post_check(
+      {1, {.node = kHolder, .id = {}, .slot = kRecordSlot, .claim = ClaimKind::kByLowerNode}});
+  ASSERT_TRUE(run([&] { return records.last == 1; }));
+  EXPECT_EQ(records.open.at(1).first.claim, ClaimKind::kByLowerNode);
 }
 
 TEST_F(RecordReads, are_cancelled_without_the_loss_of_the_connection) {

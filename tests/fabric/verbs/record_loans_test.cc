@@ -57,7 +57,7 @@ class RecordLoans : public testing::Test {
     buffer.resize(size_bytes);
     reader.destinations().add(buffer, [] {});
     reader.transport().post_read(
-        {offset, {kOwner, {}, kRecordSlot, 5, 9}, offset, size_bytes, buffer.data()});
+        {offset, {kOwner, {}, kRecordSlot, 5}, offset, size_bytes, buffer.data()});
   }
   // "read" or the error.
   std::string outcome(FakeNode& reader, uint64_t offset) {
@@ -85,7 +85,6 @@ class RecordLoans : public testing::Test {
   std::function<Result<RecordReply>(const RecordRequest&)> storage_ =
       [this](const RecordRequest& request) {
         EXPECT_EQ(request.origin, 5U);
-        EXPECT_EQ(request.pass, 9U);
         return RecordReply{holder_.table.arena().subspan(request.offset, request.size_bytes)};
       };
   std::deque<FakeNode> readers_;
@@ -103,7 +102,7 @@ TEST_F(RecordLoans, bring_more_bytes_and_reads_than_the_window_holds) {
 TEST_F(RecordLoans, bring_each_error_of_storage) {
   FakeNode& reader = add_reader(holder_);
   using enum RecordFault;
-  for (const RecordFault fault : {kMissing, kDamaged, kUnreadable}) {
+  for (const RecordFault fault : {kMissing, kDamaged, kUnreadable, kVerifying}) {
     storage_ = [fault](const RecordRequest&) { return std::unexpected(error_of(fault)); };
     read(reader, std::to_underlying(fault), 2 * kMiB);
     EXPECT_EQ(outcome(reader, std::to_underlying(fault)), error_of(fault).where);
