@@ -106,8 +106,8 @@ std::vector<std::byte> encode_stream_offer(const StreamOffer& offer) {
 std::optional<StreamOffer> decode_stream_offer(std::span<const std::byte> message) {
   ByteReader in(message);
   if (take_header(in, ReadMessageType::kStream) != 1) return {};
-  const auto offer = in.fixed<StreamOffer>();  // a later release may append fields
-  if (offer.port == 0) return {};
+  const auto offer = in.fixed<StreamOffer>();
+  if (offer.port == 0 || !in.is_complete()) return {};
   return offer;
 }
 

@@ -15,7 +15,6 @@
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/ucx/frame.hh"
-#include "fabric/ucx/handshake_wire.hh"
 
 namespace obj::ucx {
 
@@ -107,14 +106,10 @@ std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> mes
 std::span<const Answer> decode_answers(std::span<const std::byte> message,
                                        std::vector<Answer>& room);
 
-// Where the holder takes direct connections (fabric/direct/connector.hh). Only a holder of 0.2
-// sends a token, and a reader ignores its offer.
+// Where the holder takes direct connections (fabric/direct/connector.hh).
 struct StreamOffer {
   uint16_t port;
-  uint16_t reserved[3];
-  Nonce token;
 };
-static_assert(sizeof(StreamOffer) == 24 && offsetof(StreamOffer, token) == 8);
 
 // The whole message.
 std::vector<std::byte> encode_stream_offer(const StreamOffer& offer);

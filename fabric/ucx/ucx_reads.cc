@@ -70,7 +70,7 @@ void UcxReads::on_peer_up(PeerId peer, bool is_ours) {
   answerer_.on_peer_up(peer);
   if (direct_.own == 0 || !knows_ports) return;
   // A reader that does not get it reads through UCX.
-  static_cast<void>(messages.send(peer, ucx::encode_stream_offer({direct_.own, {}, {}})));
+  static_cast<void>(messages.send(peer, ucx::encode_stream_offer({direct_.own})));
 }
 
 void UcxReads::on_offer(PeerId peer, const ucx::StreamOffer& offer) {

@@ -96,18 +96,13 @@ TEST(ReadWire, orders_that_make_no_sense_are_refused) {
   EXPECT_TRUE(refused([](OrderRecord& order) { order.has_begun = 2; }));
 }
 
-TEST(ReadWire, an_offer_of_a_stream_is_whole_and_may_grow) {
-  StreamOffer offer{.port = 4711, .reserved = {}, .token = {}};
-  offer.token.back() = std::byte{9};
-  std::vector<std::byte> message = encode_stream_offer(offer);
-  const auto decoded = decode_stream_offer(message);
-  ASSERT_TRUE(decoded);
-  EXPECT_EQ(decoded->port, 4711);
-  EXPECT_EQ(decoded->token, offer.token);
+TEST(ReadWire, an_offer_of_a_stream_is_exactly_a_port) {
+  std::vector<std::byte> message = encode_stream_offer({4711});
+  EXPECT_EQ(decode_stream_offer(message).value().port, 4711);
   EXPECT_FALSE(decode_answers(message));
-  EXPECT_FALSE(decode_stream_offer(std::span(message).first(31)));
+  EXPECT_FALSE(decode_stream_offer(std::span(message).first(message.size() - 1)));
   message.push_back(std::byte{0});
-  EXPECT_EQ(decode_stream_offer(message).value().token, offer.token);
+  EXPECT_FALSE(decode_stream_offer(message));
   EXPECT_FALSE(decode_stream_offer(encode_stream_offer({})));
 }
 
