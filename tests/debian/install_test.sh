@@ -139,16 +139,16 @@ assert objd.connect().get_buffer(\"first\") == open(\"/usr/bin/objd\", \"rb\").r
 check doctor follow 'Check it'
 check metrics follow Metrics
 
-on two "sed -i '/^access/d' /etc/objd/objd.conf"  # the upgrade must not add it
 on both 'sha256sum /etc/objd/* /etc/default/objd-metrics /run/objd.pid > /tmp/kept; cp /run/objd-metrics.pid /tmp'
+on two 'echo old_peers = refuse >> /etc/objd/objd.conf'  # the upgrade removes it
 make_next_version
-check upgrade on both "$(sed -n '/^## Upgrade/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$upgrading")
+check upgrade on both "$(sed -n '/^## Install/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$guide")
   dpkg-query -W objd | grep +next"
 check upgrade_keeps_configuration_secret_and_daemon on both "sha256sum -c /tmp/kept; $has_private_secret; objctl ls"
 check upgrade_runs_the_new_program on both '! readlink /proc/$(cat /run/objd.pid)/exe | grep deleted'
 check upgrade_restarts_the_exporter on both '! cmp -s /run/objd-metrics.pid /tmp/objd-metrics.pid'
 on two 'rm -f copy'
-check restart follow 'Upgrade a running cluster' "$upgrading"
+check restart follow 'Restart within one protocol' "$upgrading"
 check restart_keeps_objects on two 'cmp copy /usr/bin/objd'
 
 check remove_stops_services_and_keeps_the_secret on two 'apt-get remove objd; [ -s /etc/objd/secret ]

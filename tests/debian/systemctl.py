@@ -38,9 +38,12 @@ def start(name):
     user = pwd.getpwnam(unit["User"]).pw_uid if "User" in unit else DYNAMIC_USER
     group = grp.getgrnam(unit["Group"]).gr_gid if "Group" in unit else DYNAMIC_USER
     for key, parent in ("RuntimeDirectory", "/run"), ("StateDirectory", "/var/lib"):
-        if key in unit:
-            os.makedirs(f"{parent}/{unit[key]}", exist_ok=True)
-            shutil.chown(f"{parent}/{unit[key]}", user, group)
+        folders = [f"{parent}/{each}" for each in unit.get(key, "").split()]
+        for folder in folders:
+            os.makedirs(folder, exist_ok=True)
+            shutil.chown(folder, user, group)
+        if folders:
+            environment[key.replace("Directory", "_Directory").upper()] = ":".join(folders)
     notices = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     notices.bind(f"\0notify-{os.getpid()}")
     notices.settimeout(120)

@@ -21,7 +21,7 @@ install_stage() {
   cp -r "$stage/." "$root"
   chroot "$root" sh -c 'ldconfig && systemd-sysusers && usermod -aG objd alice && usermod -aG objd bob'
   install -D -m 644 -t "$root/etc/objd" debian/config/objd.conf debian/config/objdir.conf
-  chroot "$root" sh -c 'umask 077; echo a secret > /etc/objd/secret; chown objd /etc/objd/secret'
+  chroot "$root" sh -c 'umask 077; echo a secret of the test > /etc/objd/secret; chown objd /etc/objd/secret'
   printf '%s\n' 'object_store_memory = 64M' 'objects_max = 1024' 'listen = node:7461' 'node_id = 1' \
     'directory = 10.0.0.1:7710' 'spill_directory = /srv/disk' 'local_fs_capacity_threshold = 1' >> "$root/etc/objd/objd.conf"
   echo 'listen = 10.0.0.1:7710' >> "$root/etc/objd/objdir.conf"
@@ -99,7 +99,7 @@ a_failed_reload_shows() {
 }
 
 a_wrong_secret_shows() {
-  inside 'echo another > /etc/objd/secret; systemctl restart objd' && shows objd 'another cluster secret' &&
+  inside 'echo another secret than that > /etc/objd/secret; systemctl restart objd' && shows objd 'another cluster secret' &&
     inside 'systemctl restart objdir' && has_joined && eventually '! systemctl status objd | grep Status:'
 }
 
