@@ -8,7 +8,7 @@ image:
   pullSecrets: []  # names
 
 # A Secret whose key `secret` is the cluster's secret. Empty: the chart makes one and keeps it
-# through upgrades. `helm template` cannot keep it, so name one there.
+# through upgrades. `helm template` cannot keep it, and fails unless you name one.
 existingSecret: ""
 # A second such Secret, which all daemons accept too while the cluster's secret changes.
 acceptedSecret: ""
@@ -28,10 +28,11 @@ node:
   hugePages2Mi: ""
   # The interface or subnet on which nodes reach each other. Empty: the pod's IPv4 address.
   network: ""
-  # Folders on each host. Clients' pods mount the first, and the second keeps the node's identity.
+  # Folders on each host. Clients' pods mount the first, and the second keeps the node's state,
+  # so it must last as long as the spill volume.
   socketFolder: /run/objd
   stateFolder: /var/lib/objd
-  # How long a stopping node hands its objects to other nodes. The pod's grace period follows it.
+  # How long a stopping node goes on without progress. The pod's grace period is at least an hour.
   stopTimeoutSeconds: 20
   # The pause of a rolling update after each node, in which the cluster repairs its replicas.
   minReadySeconds: 30
@@ -48,10 +49,10 @@ node:
   spill:
     # A volume for objects that leave memory, such as {hostPath: {path: /mnt/nvme/objd}}.
     volume: {}
-    # Whether the volume ends with the pod. A stop then hands the objects on it to other nodes too,
-    # within stopTimeoutSeconds. auto: true for the kinds emptyDir and ephemeral, else false.
+    # Whether the volume ends with the pod. A stop then hands the objects on it to other nodes too.
+    # auto: true for the kinds emptyDir and ephemeral, else false.
     ephemeral: auto
-    # The time that a stop may take to write the arena to it.
+    # The time that a stop may take to write the arena to it. More than an hour extends the grace period.
     writeSeconds: 120
   settings: {}  # further keys of objd.conf(5)
   nodeSelector: {}

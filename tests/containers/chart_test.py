@@ -5,6 +5,7 @@
 The tier "containers" builds the image, and runs this in the root of the source tree.
 Usage: chart_test.py [TEST]...
 """
+import http.server
 import itertools
 import json
 import pathlib
@@ -13,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
 from etcd_members import Certificate, EtcdMembers, Hosts, enter_namespaces
@@ -25,7 +27,6 @@ INSTALL = re.search(r"^    \$ (helm install .*)", GUIDE, re.MULTILINE)[1].split(
 CLIENT = re.search(r"```yaml\n(.*?)```", GUIDE, re.DOTALL)[1]
 LIMIT_MIB = 320
 GATE_AWAITS_PROOF, GATE_OTHER_NETWORK = 0, 3
-REFUSES = 'old_peers = "refuse"'
 SMALL = {"memory": f"{LIMIT_MIB}Mi"}
 THREE = {"replicas": 3, "etcd": {"urls": ["http://etcd.example:2379"]}}
 
@@ -50,11 +51,56 @@ def gate_verdict(address, port):
     return answer[7] if answer else None
 
 
+def resource_list(version, *kinds):
+    return {"kind": "APIResourceList", "groupVersion": version, "resources": [
+        {"name": f"{kind.lower()}s", "kind": kind, "namespaced": True, "verbs": ["get", "list"]}
+        for kind in kinds]}
+
+
+class EmptyCluster(http.server.BaseHTTPRequestHandler):
+    """As much of an API server as a dry run of helm needs. It has no resources."""
+
+    GROUPS = {"apps": ["DaemonSet", "StatefulSet"], "networking.k8s.io": ["NetworkPolicy"]}
+    ANSWERS = {
+        "/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"},
+        "/api": {"kind": "APIVersions", "versions": ["v1"]},
+        "/api/v1": resource_list("v1", "ConfigMap", "Secret", "Service"),
+        "/api/v1/namespaces/default/secrets": {
+            "kind": "SecretList", "apiVersion": "v1", "items": []},
+        "/apis": {"kind": "APIGroupList", "groups": [
+            {"name": name, "versions": [{"groupVersion": f"{name}/v1", "version": "v1"}]}
+            for name in GROUPS]},
+        **{f"/apis/{name}/v1": resource_list(f"{name}/v1", *kinds)
+           for name, kinds in GROUPS.items()}}
+
+    def do_GET(self):
+        answer = self.ANSWERS.get(self.path.split("?")[0])
+        self.send_response(200 if answer else 404)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(answer).encode() if answer else b"")
+
+    def log_message(self, *_):
+        pass
+
+
 class Values(unittest.TestCase):
-    def render(self, values, chart="deploy/chart"):
+    def render(self, values, chart="deploy/chart", sees_cluster=False):
         command = ["helm", "template", chart, "--kube-version", "1.30", "--values", "-"]
+        if sees_cluster:
+            command += ["--dry-run=server", "--kubeconfig", "/dev/null", "--namespace", "default",
+                        "--disable-openapi-validation",
+                        "--kube-apiserver", self.start_empty_cluster()]
+        else:
+            values = {"existingSecret": "own", **values}
         return subprocess.run(command, input=json.dumps(values), text=True, capture_output=True,
                               check=False)
+
+    def start_empty_cluster(self):
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), EmptyCluster))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        return f"http://127.0.0.1:{server.server_port}"
 
     def assert_refused(self, path, value, named=None):
         for key in reversed(path):
@@ -76,9 +122,9 @@ class Values(unittest.TestCase):
     def defaults(self):
         return self.parse(pathlib.Path("deploy/chart/values.yaml").read_text())[0]
 
-    def rendered(self, **values):
+    def rendered(self, sees_cluster=False, **values):
         """The resources by their kinds."""
-        done = self.render(values)
+        done = self.render(values, sees_cluster=sees_cluster)
         self.assertEqual(done.returncode, 0, done.stderr)
         return {each["kind"]: each for each in self.parse(*done.stdout.split("\n---\n")) if each}
 
@@ -113,19 +159,28 @@ class Values(unittest.TestCase):
                 self.assertIsNone(pod_memory_limit_bytes(spec))
                 self.assertNotIn("resources", spec)
 
-    def test_only_a_new_installation_refuses_old_peers(self):
-        self.assertEqual(self.render({}).stdout.count(REFUSES), 2)
-        self.assertNotIn("old_peers", output_of("helm", "template", "deploy/chart", "--is-upgrade",
-                                                "--kube-version", "1.30"))
-        files = self.rendered(node={"settings": {"old_peers": "auto"}},
-                              directory={"settings": {"old_peers": "accept"}})["ConfigMap"]["data"]
-        self.assertNotIn("old_peers", files["objd.conf"])
-        self.assertIn('old_peers = "accept"', files["objdir.conf"])
+    def test_keys_that_the_daemons_refuse_are_dropped(self):
+        own = {"settings": {"old_peers": "refuse", "ucx_transports": "tcp", "log_level": "warn"}}
+        for text in self.rendered(node=own, directory=own)["ConfigMap"]["data"].values():
+            self.assertNotRegex(text, "old_peers|ucx_transports")
+            self.assertIn('log_level = "warn"', text)
+
+    def test_no_secret_is_drawn_without_a_cluster_that_keeps_it(self):
+        self.assert_refused(["existingSecret"], "")
+        self.assert_refused(["acceptedSecret"], "release-name-objd")
+
+    def test_the_state_outlasts_the_pod(self):
+        found = self.rendered(node={"spill": {"volume": {"hostPath": {"path": "/mnt/spill"}}}})
+        self.assertIn('state_directory = "/var/lib/objd"', found["ConfigMap"]["data"]["objd.conf"])
+        spec = found["DaemonSet"]["spec"]["template"]["spec"]
+        mounts = {each["mountPath"]: each["name"] for each in spec["containers"][0]["volumeMounts"]}
+        volumes = {each["name"]: each for each in spec["volumes"]}
+        self.assertEqual(volumes[mounts["/var/lib/objd"]]["hostPath"]["path"], "/var/lib/objd")
 
     def test_all_daemons_get_the_secrets_of_each_round_of_a_change(self):
-        made = self.rendered()["Secret"]["metadata"]["name"]
+        made = self.rendered(sees_cluster=True)["Secret"]["metadata"]["name"]
         for own, accepted in (made, None), (made, "new"), ("new", made), ("new", ""):
-            found = self.rendered(existingSecret="" if own == made else own,
+            found = self.rendered(sees_cluster=True, existingSecret="" if own == made else own,
                                   acceptedSecret=accepted)
             self.assertEqual("Secret" in found, made in (own, accepted))
             for kind in "DaemonSet", "StatefulSet":
@@ -170,8 +225,9 @@ class Values(unittest.TestCase):
             for volume, writing in ({}, 0), ({"emptyDir": {}}, 120):
                 spec = self.node_spec(stopTimeoutSeconds=seconds, spill={"volume": volume})
                 self.assertGreater(spec["terminationGracePeriodSeconds"], seconds + writing + 10)
+                self.assertGreaterEqual(spec["terminationGracePeriodSeconds"], 3600)
         spec = self.rendered()["StatefulSet"]["spec"]["template"]["spec"]
-        self.assertGreater(spec["terminationGracePeriodSeconds"], 20 + 10)
+        self.assertGreaterEqual(spec["terminationGracePeriodSeconds"], 3600)
 
     def test_annotations_and_claims_attach_cards(self):
         networks = {"k8s.v1.cni.cncf.io/networks": '[{"name": "roce"}]'}
@@ -299,8 +355,6 @@ class OneDirectory(Installed):
             output_of("helm", "upgrade", "objd", "deploy/chart", "--reuse-values",
                       "--set", "node.stopTimeoutSeconds=100")
             self.assertEqual(resource("secret", "objd")["data"], secret)
-            for text in resource("configmap", "objd")["data"].values():
-                self.assertIn(REFUSES, text)
             spec = resource("daemonset", "objd")["spec"]["template"]["spec"]
             self.assertGreater(spec["terminationGracePeriodSeconds"], 100)
 

@@ -102,21 +102,15 @@ args:
 {{- end -}}
 
 {{/*
-A configuration file. It takes the root, its name, the chart's settings, and the user's, which win.
-An upgrade must not begin to refuse old peers. The default, auto, is left out, because a container
-of 0.3 that restarts during the upgrade would refuse the key.
+A configuration file. It takes the root, the chart's settings, and the user's, which win. An upgrade
+may reuse values with two keys with which the daemons do not start.
 */}}
 {{- define "objd.file" -}}
 {{- $root := index . 0 -}}
 {{- $all := dict "secret_file" "/etc/objd-secret/secret" "port_range" "7463-7499" -}}
 {{- with $root.Values.allowedNetworks }}{{ $_ := set $all "allowed_networks" (join "," .) }}{{ end -}}
-{{- $old := lookup "v1" "ConfigMap" $root.Release.Namespace (include "objd.name" $root) -}}
-{{- if or $root.Release.IsInstall (contains "old_peers = \"refuse\"" (dig "data" (index . 1) "" $old)) -}}
-{{- $_ := set $all "old_peers" "refuse" -}}
-{{- end -}}
-{{- range slice . 2 }}{{ range $key, $value := . }}{{ $_ := set $all $key $value }}{{ end }}{{ end -}}
-{{- if eq (toString $all.old_peers) "auto" }}{{ $_ := unset $all "old_peers" }}{{ end -}}
-{{- range $key, $value := $all }}
+{{- range rest . }}{{ range $key, $value := . }}{{ $_ := set $all $key $value }}{{ end }}{{ end -}}
+{{- range $key, $value := omit $all "old_peers" "ucx_transports" }}
 {{ $key }} = {{ toRawJson $value }}
 {{- end -}}
 {{- end -}}
@@ -139,7 +133,7 @@ of 0.3 that restarts during the upgrade would refuse the key.
 {{- end -}}
 {{- $_ := set $own (ternary "spill_is_ephemeral" "drain_to_disk" $ephemeral) true -}}
 {{- end -}}
-{{- include "objd.file" (list . "objd.conf" $own $node.settings) -}}
+{{- include "objd.file" (list . $own $node.settings) -}}
 {{- end -}}
 
 {{- define "objd.objdir.conf" -}}
@@ -153,5 +147,5 @@ of 0.3 that restarts during the upgrade would refuse the key.
 {{- $_ := set $own "etcd_cert_file" "/etc/objd-etcd/tls.crt" -}}
 {{- $_ := set $own "etcd_key_file" "/etc/objd-etcd/tls.key" -}}
 {{- end -}}
-{{- include "objd.file" (list . "objdir.conf" $own .Values.directory.settings) -}}
+{{- include "objd.file" (list . $own .Values.directory.settings) -}}
 {{- end -}}

@@ -19,6 +19,10 @@ data:
   objdir.conf: | {{- include "objd.objdir.conf" . | trim | nindent 4 }}
 {{- if or (not .Values.existingSecret) (eq (toString .Values.acceptedSecret) $name) }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- /* A cluster answers with a list, even an empty one. Without a cluster the result is nothing. */}}
+{{- if not (or $old (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- fail "without a cluster, as in helm template, each render would draw another secret. Set existingSecret, and any acceptedSecret, to a Secret of your own: head -c 32 /dev/urandom | base64 | kubectl create secret generic NAME --from-file=secret=/dev/stdin" }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Secret

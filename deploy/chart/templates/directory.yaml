@@ -40,8 +40,8 @@ spec:
       {{- end }}
     spec:
       {{- include "objd.pod" (list . $directory) | nindent 6 }}
-      # A stopping leader serves the nodes that stop with it for up to 20 s.
-      terminationGracePeriodSeconds: 40
+      # A stopping leader serves the nodes that stop with it.
+      terminationGracePeriodSeconds: 3600
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:

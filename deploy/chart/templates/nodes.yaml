@@ -28,8 +28,9 @@ spec:
         {{- end }}
     spec:
       {{- include "objd.pod" (list . $node) | nindent 6 }}
-      # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster.
-      terminationGracePeriodSeconds: {{ add $node.stopTimeoutSeconds (empty $node.spill.volume | ternary 0 $node.spill.writeSeconds) 20 }}
+      # A stop hands objects on, writes the rest to the spill volume, and leaves the cluster. It goes
+      # on while it makes progress, and the pod ends as soon as it is done.
+      terminationGracePeriodSeconds: {{ add $node.stopTimeoutSeconds (empty $node.spill.volume | ternary 0 $node.spill.writeSeconds) 20 | max 3600 }}
       initContainers:
         # The folders of a host belong to root, and fsGroup does not apply to them.
         - name: folders
@@ -108,6 +109,7 @@ spec:
         {{- include "objd.volumes" . | nindent 8 }}
         - name: socket
           hostPath: {path: {{ quote $node.socketFolder }}, type: DirectoryOrCreate}
+        # It says which spilled objects are deleted, so it must outlast the pod and a reboot.
         - name: state
           hostPath: {path: {{ quote $node.stateFolder }}, type: DirectoryOrCreate}
         {{- with $node.spill.volume }}
