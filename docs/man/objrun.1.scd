@@ -42,7 +42,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 *--spill* _FOLDER_
 	Write objects to disk when memory is full, instead of evicting them. Each host gets a new subfolder,
 	which is removed when the job ends. May be repeated. For storage that outlasts the job, or a bucket, set
-	*spill_directory* instead.
+	*spill_directory* instead. The daemon then keeps its state in the first local folder of that key, or else in the
+	first shared one. With only a bucket, set *state_directory* too.
 
 *--set* _KEY_=_VALUE_
 	Any setting of *objd.conf*(5), except those that objrun chooses: *socket*, *listen*, *directory*,
@@ -212,12 +213,12 @@ Each job has a new random secret. It is only in files of mode 0600, in folders o
 user can connect to the daemons' sockets. A job that may have several hosts, or has a name, opens TCP ports that the
 system chooses. Its traffic is not encrypted, so use a network where strangers cannot capture it.
 
-A peer must prove the secret first, at the coordinator and at the daemons, which run with *old_peers* = refuse. All hosts
-of a job, and its *--join* programs, therefore need release 0.4 or later.
+A peer must prove the secret first, at the coordinator and at the daemons. All hosts of a job, and its *--join*
+programs, need a release with the same protocol.
 
-With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, which never crosses the network.
-*Without that variable, anyone who reaches the port while the job starts can join it as one of its hosts.* The port
-closes when the programs start, and opens again during a restart. It stays open for *--join* only if the job has a name and OBJRUN_SECRET.
+With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, or else from the user's secret file, which
+objrun makes if it is missing. Neither crosses the network. Hosts that share no home need the variable, or a copy of one
+host's file. The port closes when the programs start, and opens again during a restart. It stays open for *--join* if the job has a name.
 
 # EXIT STATUS
 
@@ -256,7 +257,8 @@ That of _PROGRAM_, or:
 	The default rendezvous folder.
 
 *OBJRUN_SECRET*
-	With *--coordinator*: at least 16 characters that all hosts of the job have, and nobody else.
+	With *--coordinator*: at least 16 characters that all hosts of the job have, and nobody else. Default:
+	the content of the secret file.
 
 *TMPDIR*
 	Holds the socket's folder, so the ranks of a host must see the same one. If it is too long for a socket,
@@ -267,12 +269,16 @@ That of _PROGRAM_, or:
 
 # FILES
 
+~/.config/objd/secret
+	The secret for *--coordinator*, and the default *secret_file* of *objd.conf*(5). For root it is /etc/objd/secret.
+	If XDG_CONFIG_HOME is set, it is objd/secret in that folder.
+
 ~/.cache/objrun-_UID_/
 	Has a job's address and secret while its hosts arrive, or while a named job runs. A later job removes
 	what a killed one has left, after a day.
 
 $TMPDIR/objrun-_UID_-\*/
-	Has the socket and the daemon's log, objd.log, while the job runs. Set *log_file* to keep the log. If all
+	Has the socket, the daemon's state and its log, objd.log, while the job runs. Set *log_file* to keep the log. If all
 	of a job's processes are killed at once, the host's next job removes this folder and the spill subfolders.
 
 # EXAMPLES

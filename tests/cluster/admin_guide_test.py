@@ -48,6 +48,7 @@ class Machine:
         (self.root / "etc/objd/secret").touch(0o600)
         (self.root / "etc/objd/secret").write_text(os.urandom(32).hex())
         self.environment = {**os.environ, "OBJD_SOCKET": f"{self.root}/objd.sock",
+                            "STATE_DIRECTORY": f"{self.root}/var/lib/objd",
                             "PATH": f"{self.root}/usr/bin:{os.environ['PATH']}"}
 
     def localised(self, text):
@@ -58,6 +59,8 @@ class Machine:
         if command.startswith("apt-get"):
             if "etcd-server" in command:
                 self.start("etcd")
+        elif command.startswith(("adduser", "chown")):
+            pass  # all services run as the test's user
         elif command.startswith("systemctl"):
             _, verb, *_, service = command.split()
             with self.in_use:
@@ -77,7 +80,7 @@ class Machine:
 
     def run(self, command):
         # The source of a copy lies in another machine's folder, and so do the paths in it.
-        line = re.sub(r"^scp (\S+):(\S+) ",
+        line = re.sub(r"\bscp (\S+):(\S+) ",
                       rf"sed 's|{self.case.folder}/\1|{self.root}|' {self.case.folder}/\1\2 > ",
                       self.localised(command))
         done = subprocess.run([*Hosts.on(self.host), "bash", "-ec", self.assignments + line],
@@ -232,12 +235,21 @@ class Encryption(GuideCase):
 
 
 class Guide(GuideCase):
+    def assert_etcd_demands_a_certificate(self):
+        one = self.machines[0]
+        for port in 2379, 2380:
+            ask = ("curl -sS --http1.1 --noproxy '*' --cacert /etc/objd/etcd-ca.pem "
+                   f"https://10.0.0.2:{port}/version")
+            one.type(f"{ask} --cert /etc/objd/etcd.pem --key /etc/objd/etcd.key")
+            self.assertNotEqual(one.run(ask), 0, one.printed)
+
     def test_from_two_nodes_to_three_directories_and_back(self):
         self.follow("Form a cluster")
         self.follow("Close the ports")
         self.follow("Check it")
         self.follow("Three directories with etcd")
         self.wait_until_healthy(self.machines)
+        self.assert_etcd_demands_a_certificate()
         self.assertEqual((self.machines[2].root / "copy").read_bytes(),
                          (self.machines[0].root / "usr/bin/objd").read_bytes())
         self.change_secret_under_readers()

@@ -3,7 +3,7 @@
 # Goal: the shell commands of the README and of two guides work when they are pasted at once,
 # even if objd is slow to start.
 # Method: run them with free ports and a delayed objd, and those of the first guide with smaller sizes.
-# Its two machines are two folders on the loopback.
+# Its two machines are two homes on the loopback.
 # Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL EXAMPLE_BATCHES
 set -euo pipefail
 root=$(realpath "$1") objd=$(realpath "$2") objctl=$(realpath "$3") example=$(realpath "$4")
@@ -22,6 +22,7 @@ chmod +x "$dir/bin/objd"
 ln -s "$objctl" "$dir/bin/objctl"
 ln -s "$example" "$dir/bin/batches"
 export PATH=$dir/bin:$PATH OBJD_SOCKET=$dir/default.sock
+export XDG_CONFIG_HOME=$dir/config XDG_STATE_HOME=$dir/state
 
 # commands PAGE HEADING: the first block of commands in that section, with their prompts.
 commands() {
@@ -66,10 +67,10 @@ cmp /bin/bash "$dir/readme/copy.bin"
 
 port=$(free_port)
 commands "$guide" 'Two machines' | sed -E "
-  s|scp -p secret 10.0.0.2:|cp -p secret ../two|
+  s|scp -p 10.0.0.1:|cp -p ../one/|
   s|10.0.0.1:7461|127.0.0.1:$port|; s|10.0.0.1:7462|127.0.0.1:$((port + 1))|; s|10.0.0.2:7461|127.0.0.1:0|
   s| objd | objd --config /dev/null --object-store-memory 64M --transport ${OBJ_TEST_TRANSPORT:-auto} |
-  s|^([a-z]+)\\$ |cd ../\\1; export OBJD_SOCKET=\$PWD/objd.sock; |" > "$dir/two_machines"
+  s|^([a-z]+)\\$ |cd ../\\1; export HOME=\$PWD XDG_CONFIG_HOME=\$PWD/.config OBJD_SOCKET=\$PWD/objd.sock; |" > "$dir/two_machines"
 if grep -E 'scp|10\.0\.' "$dir/two_machines"; then
   echo "these commands would leave this machine: extend the substitutions above" >&2
   exit 1
