@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/tier_steps.sh -- the steps that tiers are made of. Sourced by ci/tiers/* and ci/demo.
+# ci/tier_steps.sh -- the steps that tiers are made of. Sourced by ci/tiers/*, ci/parts/* and ci/demo.
 # shellcheck shell=bash
 set -euo pipefail
 
@@ -27,7 +27,7 @@ snapshot_to() {
   git -C "$1" -c user.name=ci -c user.email=ci@localhost commit -q -m snapshot
 }
 
-# needs PROGRAM...: skips the tier unless they are all installed.
+# needs PROGRAM...: skips the tier or part unless they are all installed.
 needs() {
   local program
   for program; do
@@ -65,9 +65,6 @@ configure_release() {
   if [ "$release" != build-release ]; then options=("${quick_options[@]}" -Dtests=true); fi
   configure "$release" "${options[@]}" "$werror" -Dpython=enabled
 }
-
-# Each source by itself, not optimised.
-configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 "$werror"; }
 
 build() { ninja -C "$1" -j "$jobs"; }
 

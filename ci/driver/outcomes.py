@@ -32,13 +32,13 @@ def parse(text):
     return [parse_line(line) for line in text.splitlines() if line]
 
 
-def of_tier(found, exit_code, skipped_code):
-    """`found`, and what the exit code of the whole tier adds to it."""
+def of_tier(found, exit_code, skipped_code, name="tier"):
+    """`found`, and what the exit code of the whole tier or part adds to it, as the test `name`."""
     if exit_code == skipped_code:
-        return found + [Outcome("skip", "tier", "exit code 77")]
+        return found + [Outcome("skip", name, "exit code 77")]
     if exit_code != 0 and not any(outcome.kind == "fail" for outcome in found):
-        return found + [Outcome("fail", "tier", f"exit code {exit_code}")]
-    return found or [Outcome("pass", "tier")]
+        return found + [Outcome("fail", name, f"exit code {exit_code}")]
+    return found or [Outcome("pass", name)]
 
 
 def summary(found):

@@ -7,6 +7,9 @@ ci/driver/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second co
 for. Further lines may say "# time limit: N s", "# long" (only --long or --tier runs it), and
 "# packages: GROUP" (a group of ci/setup, installed only when the tier runs). $CI_BUILD says
 which optimised build it tests (see ci/tier_steps.sh), and $CI_QUICK is 1 under --quick.
+
+"# parts: NAME..." names scripts in ci/parts/ that run after the tier's own, whatever became of that.
+Each has its own header and log, and is long if its tier is. Its cases count as the tier's.
 Called by ci/test, which explains the arguments.
 """
 import argparse
@@ -30,16 +33,22 @@ SKIPPED = 77  # exit code, as in Meson
 
 
 class Tier:
-    def __init__(self, path):
+    """The script of a tier, or with `whole` that of one of its parts."""
+
+    def __init__(self, path, whole=None):
         text = path.read_text()
         limit = re.search(r"^# time limit: (\d+) s$", text, re.MULTILINE)
         self.path = path
-        self.name = path.name.split("-", 1)[1]
+        self.name = path.name if whole else path.name.split("-", 1)[1]
+        self.tier_name = whole.name if whole else self.name
+        self.case = self.name if whole else "tier"  # stands for the whole script
         self.purpose = re.search(r"^# \S+ -- (.*)$", text, re.MULTILINE)[1]
         self.limit_seconds = int(limit[1]) if limit else LIMIT_SECONDS
-        self.is_long = "# long" in text.splitlines()
+        self.is_long = whole.is_long if whole else "# long" in text.splitlines()
         self.package_groups = re.findall(r"^# packages: (\S+)$", text, re.MULTILINE)
         self.log = LOGS / f"{self.name}.log"
+        parts = " ".join(re.findall(r"^# parts: (.*)$", text, re.MULTILINE)).split()
+        self.parts = [Tier(ROOT / "ci" / "parts" / name, self) for name in parts]
 
 
 def all_tiers():
@@ -64,7 +73,7 @@ def end(process):
 
 def execute(tier, results_path, is_long_run):
     """The tier's exit code; -1 if it took too long. Whatever it started is gone afterwards."""
-    environment = {**os.environ, "CI_RESULTS": results_path, "CI_TIER": tier.name,
+    environment = {**os.environ, "CI_RESULTS": results_path, "CI_TIER": tier.tier_name,
                    "CI_BUILD": "release" if is_long_run or tier.is_long else "quick"}
     with tier.log.open("wb") as log:
         # A background job ignores SIGINT, and so would the programs that tests interrupt.
@@ -85,12 +94,12 @@ def run(tier, is_long_run):
     with tempfile.NamedTemporaryFile(mode="r") as results:
         code = execute(tier, results.name, is_long_run)
         found = outcomes.parse(results.read())
-    return outcomes.of_tier(found, code, SKIPPED)
+    return outcomes.of_tier(found, code, SKIPPED, tier.case)
 
 
 def report(tier, found, seconds):
     print(f"{outcomes.summary(found)} ({seconds:.0f} s)", flush=True)
-    if expected_skips.is_skipped_tier(found):
+    if any(outcome.kind == "skip" and outcome.test == tier.case for outcome in found):
         last_line = tier.log.read_text(errors="replace").rstrip().rpartition("\n")[2]
         print(f"    SKIPPED {last_line}", flush=True)
     for line in re.findall(r"^slowest: .*", tier.log.read_text(errors="replace"), re.MULTILINE):
@@ -106,12 +115,13 @@ def report(tier, found, seconds):
 
 
 def choose(names, with_long):
-    tiers = all_tiers()
+    """The scripts to run: tiers, each followed by its parts."""
+    tiers = [each for tier in all_tiers() for each in (tier, *tier.parts)]
     unknown = set(names) - {tier.name for tier in tiers}
     if unknown:
         sys.exit(f"ci/test: no tier {', '.join(sorted(unknown))}; see ci/test --list")
     if names:
-        return [tier for tier in tiers if tier.name in names]
+        return [tier for tier in tiers if tier.name in names or tier.tier_name in names]
     return [tier for tier in tiers if with_long or not tier.is_long]
 
 
@@ -136,8 +146,9 @@ def main():
         arguments.tier = ["release"]
     tiers = choose(arguments.tier, arguments.long or arguments.list)
     if arguments.list:
-        for tier in tiers:
-            print(f"{tier.name:9} {'long' if tier.is_long else '':5} {tier.purpose}")
+        for tier in (each for each in tiers if each.name == each.tier_name or arguments.tier):
+            parts = f"; parts: {', '.join(part.name for part in tier.parts)}" if tier.parts else ""
+            print(f"{tier.name:9} {'long' if tier.is_long else '':5} {tier.purpose}{parts}")
         return 0
     if not install_packages(tiers):
         print("setup failed, so nothing was tested\n0 passed, 1 failed, 0 skipped")
@@ -156,9 +167,9 @@ def main():
         tier_started = time.monotonic()
         found = run(tier, arguments.long)
         if is_strict:
-            found = expected_skips.judge(rules, tier.name, found)
+            found = expected_skips.judge(rules, tier.tier_name, found)
         report(tier, found, time.monotonic() - tier_started)
-        found_by_tier[tier.name] = found
+        found_by_tier.setdefault(tier.tier_name, []).extend(found)
     everything = [outcome for found in found_by_tier.values() for outcome in found]
     if is_strict and not arguments.tier:
         names = [tier.name for tier in all_tiers()]
@@ -167,7 +178,7 @@ def main():
     for outcome in everything:
         if outcome.kind == "fail":
             print(f"FAILED {outcome.test}  {outcome.reason}")
-    print(f"{len(tiers)} tiers in {time.monotonic() - started:.0f} s; logs in "
+    print(f"{len(found_by_tier)} tiers in {time.monotonic() - started:.0f} s; logs in "
           f"{LOGS.relative_to(ROOT)}/")
     print(outcomes.summary(everything))
     return int(any(outcome.kind == "fail" for outcome in everything))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/steps/package_steps.sh -- what the tiers wheel and conda share. Source it after ci/tier_steps.sh.
+# ci/steps/package_steps.sh -- what the tier wheel and its part conda share. Source it after ci/tier_steps.sh.
 # It enters $scratch, which has a copy of the project in source/, a real model in model/, and uv.
 # shellcheck shell=bash
 scratch=$(mktemp -d)

@@ -24,7 +24,7 @@ using Flags = std::vector<std::string>;
 // Longer than a directory that was started just now takes to be sure that nobody has an object.
 inline constexpr int32_t kSureMs = 5'000;
 
-// tests/transports/run chooses the transport, and the tier rxe may also choose that of messages.
+// tests/transports/run chooses the transport.
 inline Flags with_test_transport(Flags flags) {
   if (const char* const transport = std::getenv("OBJ_TEST_TRANSPORT")) {
     flags.insert(flags.begin(), {"--transport", transport});

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Which tiers ci/test runs, with which seeds and packages: the real driver over planted tiers."""
+import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -86,6 +88,32 @@ platform.machine = lambda: "x86_64"
         self.assertEqual([line.split()[:2] for line in printed], [["quick", "a"], ["slow", "long"]])
         self.assertEqual(ran, [])
 
+    def plant_parts(self, tier="", first="", marks=""):
+        """The long tier gets two parts. The keywords end the tier and the first part."""
+        self.script("ci/tiers/2-slow",
+                    TIER.format(name="slow", marks="# long\n# parts: first second") + tier)
+        self.script("ci/parts/first", TIER.format(name="first", marks=marks) + first)
+        self.script("ci/parts/second", TIER.format(name="second", marks="# packages: uml"))
+
+    def test_parts_run_with_their_tier_or_by_name_and_bring_their_packages(self):
+        self.plant_parts()
+        self.assertEqual(self.run_test()[1], ["setup", "quick fixed"])
+        self.assertEqual(self.run_test("--tier", "slow")[1],
+                         ["setup --with uml", "slow fixed", "first fixed", "second fixed"])
+        self.assertEqual(self.run_test("--tier", "first")[1], ["setup", "first fixed"])
+        self.assertRegex(self.run_test("--list")[0][-1], "^slow .*parts: first, second$")
+
+    def test_a_part_that_fails_or_overruns_hides_no_other(self):
+        self.plant_parts(tier="exit 1", first="sleep 600", marks="# time limit: 1 s")
+        printed, _ = self.run_test("--tier", "slow")
+        self.assertEqual(printed[-1], "1 passed, 2 failed, 0 skipped")
+        self.assertIn("FAILED first  exit code -1", printed)
+
+    def test_a_part_that_skips_hides_no_other_and_has_a_rule_of_its_own(self):
+        self.plant("ci/expected_skips.txt", "always slow tier -- planted\nalways slow first -- too\n")
+        self.plant_parts(tier="exit 77", first="exit 77")
+        self.assertEqual(self.run_test("--long")[0][-1], "2 passed, 0 failed, 2 skipped")
+
     def test_a_failed_setup_is_a_failure(self):
         self.script("ci/setup", "#!/bin/sh\nexit 1\n")
         printed, ran = self.run_test()
@@ -133,6 +161,23 @@ class RealTiers(unittest.TestCase):
     def test_lint_is_a_long_tier(self):
         listed = subprocess.check_output([CI / "test", "--list"], text=True)
         self.assertRegex(listed, r"(?m)^lint +long ")
+
+    def test_each_part_belongs_to_one_tier(self):
+        listed = subprocess.check_output([CI / "test", "--list"], text=True)
+        named = ", ".join(re.findall(r"; parts: (.*)", listed)).split(", ")
+        self.assertCountEqual(named, os.listdir(CI / "parts"))
+
+
+class ParseSources(PlantedTree):
+    def test_a_source_fails_that_needs_the_include_of_another(self):
+        self.plant("whole.cc", "#include <cstddef>\nstd::size_t one;\n")
+        self.plant("needy.cc", "std::size_t other;\n")
+        self.plant("build/compile_commands.json", json.dumps([
+            {"file": name, "command": f"c++ -MD -MQ no/a.o -MF no/a.d -o no/a.o -c {name}"}
+            for name in ("../whole.cc", "../needy.cc", "generated.cc")]))
+        done = subprocess.run([CI / "steps/parse_sources.py", "build", "1"], cwd=self.root,
+                              capture_output=True, text=True, check=True)
+        self.assertEqual(done.stdout, "pass whole.cc\nfail needy.cc\n")
 
 
 def packages(*arguments):

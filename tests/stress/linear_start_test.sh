@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # The start of a node with a spill directory costs no more than in proportion to its arena. It runs
-# in a guest with Linux 6.1 whose CPU time counts instructions, the kernel's too (ci/tiers/42-start).
+# in a guest with Linux 6.1 whose CPU time counts instructions, the kernel's too (ci/parts/start).
 # Usage: linear_start_test.sh OBJD
 set -euo pipefail
 objd=$1

@@ -6,8 +6,8 @@ import pathlib
 import re
 
 Rule = collections.namedtuple("Rule", "kind test case")
-KINDS = {"run", "quiet", "never", "not-rxe", "not-rc"}
-LEFT_OUT = {"cards": ["never"], "rxe": ["never", "not-rxe"], "rc": ["never", "not-rxe", "not-rc"]}
+KINDS = {"run", "quiet", "never", "not-rxe"}
+LEFT_OUT = {"cards": ["never"], "rxe": ["never", "not-rxe"]}
 TRACED = re.compile(r"\bobjd\[\d+\] moves objects over (\w+)$", re.MULTILINE)
 
 
