@@ -29,6 +29,7 @@ struct Secrets {
 
   std::string own;  // may be empty, and then keeps nobody out
   std::optional<std::string> accepted;
+  std::string file;  // of `own`, for messages
 };
 
 // The secret in a file with this content.

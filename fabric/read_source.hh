@@ -41,8 +41,6 @@ class ReadSource {
 
   // The same look without a hold.
   virtual Result<SlotSighting> look(const RemoteCopy& copy) = 0;
-  // For readers of release 0.3, which do not say that they fetch a staged put.
-  virtual bool is_staged(const RemoteCopy& /*copy*/) const { return false; }
 
   // Serves the copies that are outside the arena. Null: there are none.
   virtual RecordSource* records() { return nullptr; }

@@ -57,6 +57,10 @@ Result<void> Reactor::watch_edges(int fd, FdHandler& handler) {
   return epoll_add(epoll_.get(), fd, kReadable | EPOLLET, &handler);
 }
 
+Result<void> Reactor::watch_dial(int fd, FdHandler& handler) {
+  return epoll_add(epoll_.get(), fd, kReadable | EPOLLOUT | EPOLLET, &handler);
+}
+
 void Reactor::unwatch(int fd, FdHandler& handler) {
   OBJ_CHECK(::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr) == 0);
   for (uint32_t i = 0; i < ready_count_; i++) {

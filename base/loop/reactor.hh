@@ -34,6 +34,8 @@ class Reactor {
   // becomes readable anew by every write, so that nobody needs to read it.
   // REQUIRES: as watch().
   Result<void> watch_edges(int fd, FdHandler& handler);
+  // The same for a socket that is connecting, and also when it has connected.
+  Result<void> watch_dial(int fd, FdHandler& handler);
   // Afterwards `handler` is not called for `fd` any more, not even for what is already ready.
   // REQUIRES: `handler` watches no other descriptor.
   void unwatch(int fd, FdHandler& handler);

@@ -7,34 +7,24 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 #include <span>
 
 #include "base/clock.hh"
 #include "fabric/ucx/gate/gate.hh"
-#include "fabric/ucx/handshake.hh"
+#include "fabric/ucx/gate/gate_handshake.hh"
 
 namespace obj::direct {
 namespace {
 
-constexpr uint32_t kDirectMagic = 0x31444a4f;  // "OJD1"
 constexpr Error kHandshakeRefused{ErrorCode::kDisconnected, 0, "direct connection: refused"};
 
-struct Challenge {
-  uint32_t magic;
-  uint32_t node;
-  uint64_t incarnation;
-  ucx::Nonce nonce;
-};
-struct Claim {
-  uint32_t magic;
+struct Request {
   Role role;
-  ucx::Nonce nonce;
+  uint32_t node;  // these two name the holder that the reader expects
+  uint64_t incarnation;
 };
-struct Hello {
-  Claim claim;
-  ucx::Proof proof;
-};
-static_assert(sizeof(Challenge) == 32 && sizeof(Hello) == 56);
+static_assert(sizeof(Request) == 16);
 
 template <class Record>
 std::span<std::byte> bytes_of(Record& record) {
@@ -44,6 +34,12 @@ std::span<std::byte> bytes_of(Record& record) {
 // A socket that refuses an option is only slower.
 void set_option(int fd, int level, int name, int value) {
   static_cast<void>(::setsockopt(fd, level, name, &value, sizeof value));
+}
+
+int error_of_socket(int fd) {
+  int error = 0;
+  socklen_t size = sizeof error;
+  return ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 ? error : errno;
 }
 
 // The socket sends at once, and a firewall does not forget it while nobody reads.
@@ -72,28 +68,21 @@ class Connector::Handshake final : public FdHandler {
  public:
   // The holder's side.
   Handshake(Connector& owner, UniqueFd accepted)
-      : socket(std::move(accepted)),
-        owner_(owner),
-        challenge_{kDirectMagic, owner.self_.node, owner.self_.incarnation, ucx::random_nonce()},
-        missing_(bytes_of(hello_)),
-        next_(&Handshake::on_hello) {}
+      : socket(std::move(accepted)), owner_(owner), missing_(bytes_of(request_)) {}
   // The reader's side.
-  Handshake(Connector& owner, UniqueFd dialled, SourceNode holder, Role role, Dialled on_done)
+  Handshake(Connector& owner, UniqueFd dialled, const Request& request, Dialled on_done)
       : socket(std::move(dialled)),
         done(std::move(on_done)),
         owner_(owner),
-        holder_(holder),
-        hello_{{kDirectMagic, role, ucx::random_nonce()}, {}},
-        missing_(bytes_of(challenge_)),
-        next_(&Handshake::on_challenge) {}
+        request_(request),
+        missing_(bytes_of(welcome_)) {}
   ~Handshake() override { unwatch(); }
 
-  bool watch() { return is_watched_ = owner_.reactor_.watch(socket.get(), *this).has_value(); }
+  bool watch() { return is_watched_ = owner_.reactor_.watch_dial(socket.get(), *this).has_value(); }
   void unwatch() {
     if (std::exchange(is_watched_, false)) owner_.reactor_.unwatch(socket.get(), *this);
   }
-  bool send_challenge() { return send(bytes_of(challenge_)); }
-  [[nodiscard]] Role role() const { return hello_.claim.role; }
+  [[nodiscard]] Role role() const { return request_.role; }
 
   UniqueFd socket;
   Dialled done;  // empty on the holder's side
@@ -101,45 +90,46 @@ class Connector::Handshake final : public FdHandler {
 
  private:
   void on_ready() override {
+    if (!proofs_) {
+      if (const int error = error_of_socket(socket.get()); error != 0) {
+        return fail({ErrorCode::kDisconnected, error, "direct connection"});
+      }
+      using Side = ucx::GateHandshake::Side;
+      proofs_ = ucx::GateHandshake::on_socket(socket.get(), done ? Side::kDialler : Side::kListener,
+                                              owner_.secrets_);
+    }
+    if (done) owner_.prolong(*this);
+    if (proofs_->verdict() != ucx::GateVerdict::kProved) {
+      const ucx::GateVerdict verdict = proofs_->advance(socket.get());
+      if (verdict == ucx::GateVerdict::kPending) return;
+      if (verdict != ucx::GateVerdict::kProved || (done && !send(bytes_of(request_)))) {
+        return fail(kHandshakeRefused);
+      }
+    }
+    receive();
+  }
+
+  void receive() {
     const ssize_t bytes = ::recv(socket.get(), missing_.data(), missing_.size(), MSG_DONTWAIT);
     if (bytes < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (bytes < 0) return fail({ErrorCode::kDisconnected, errno, "direct connection"});
-    if (bytes == 0) return fail(kHandshakeRefused);
+    if (bytes <= 0) return fail(kHandshakeRefused);
     missing_ = missing_.subspan(static_cast<size_t>(bytes));
-    if (missing_.empty()) (this->*next_)();
+    if (missing_.empty()) done ? on_welcome() : on_request();
   }
 
-  void on_challenge() {
-    const bool is_holder = challenge_.magic == kDirectMagic && challenge_.node == holder_.node &&
-                           challenge_.incarnation == holder_.incarnation;
-    hello_.proof = proof_of("direct reader");
-    if (!is_holder || !send(bytes_of(hello_))) return fail(kHandshakeRefused);
-    missing_ = bytes_of(welcome_);
-    next_ = &Handshake::on_welcome;
-    owner_.prolong(*this);
-  }
-
-  void on_hello() {
-    welcome_ = proof_of("direct holder");
-    const bool is_admitted = hello_.claim.magic == kDirectMagic &&
-                             is_proof_of("direct reader", hello_.proof) &&
-                             owner_.listener_.admits(role());
-    is_admitted&& send(bytes_of(welcome_)) ? owner_.finish(*this, {}) : fail(kHandshakeRefused);
+  void on_request() {
+    const bool is_for_us = SourceNode{request_.node, request_.incarnation} == owner_.self_;
+    if (!is_for_us || !owner_.listener_.admits(role()) || !send(bytes_of(welcome_))) {
+      return fail(kHandshakeRefused);
+    }
+    owner_.finish(*this, {});
   }
 
   void on_welcome() {
-    if (!is_proof_of("direct holder", welcome_)) return fail(kHandshakeRefused);
     widen_window(socket.get());
     owner_.finish(*this, {});
   }
 
-  ucx::Proof proof_of(const char* side) {
-    return ucx::make_proof(owner_.secrets_.own, side, bytes_of(hello_.claim), bytes_of(challenge_));
-  }
-  bool is_proof_of(const char* side, const ucx::Proof& proof) {
-    return ucx::is_proof(proof, owner_.secrets_, side, bytes_of(hello_.claim),
-                         bytes_of(challenge_));
-  }
   bool send(std::span<const std::byte> bytes) const {
     return ::send(socket.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL) ==
            std::ssize(bytes);
@@ -147,12 +137,10 @@ class Connector::Handshake final : public FdHandler {
   void fail(const Error& why) { owner_.finish(*this, std::unexpected(why)); }
 
   Connector& owner_;
-  const SourceNode holder_{};
-  Challenge challenge_{};
-  Hello hello_{};
-  ucx::Proof welcome_{};
-  std::span<std::byte> missing_;  // of one of those three
-  void (Handshake::*next_)();
+  std::optional<ucx::GateHandshake> proofs_;  // once the socket has connected
+  Request request_{};
+  std::byte welcome_{};
+  std::span<std::byte> missing_;  // of one of those two
   bool is_watched_ = false;
 };
 
@@ -194,15 +182,15 @@ void Connector::greet(UniqueFd socket) {
   set_up_socket(socket.get());
   Handshake& handshake = newcomers_.emplace_back(*this, std::move(socket));
   timer_.fire_by(handshake.until_ns);
-  if (!handshake.send_challenge() || !handshake.watch()) newcomers_.pop_back();
+  if (!handshake.watch()) newcomers_.pop_back();
 }
 
-// The holder speaks first, so the socket becomes readable whether connect(2) succeeds or fails. A
-// dial that cannot begin ends at its deadline.
+// A dial that cannot begin ends at its deadline.
 void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role role,
                      Dialled done) {
   const int fd = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  Handshake& handshake = dials_.emplace_back(*this, UniqueFd(fd), holder, role, std::move(done));
+  Handshake& handshake = dials_.emplace_back(
+      *this, UniqueFd(fd), Request{role, holder.node, holder.incarnation}, std::move(done));
   timer_.fire_by(handshake.until_ns);
   if (fd < 0) return;
   set_up_socket(fd);
@@ -212,7 +200,7 @@ void Connector::dial(SourceNode holder, const ucx::SocketAddress& address, Role 
   }
 }
 
-// The deadline counts silence, so that a far holder has time for its second answer too.
+// The deadline counts silence, so that a far holder has time for each of its answers.
 void Connector::prolong(Handshake& dial) {
   dial.until_ns = monotonic_ns() + kHandshakeNs;
   const auto is_it = [&](const Handshake& each) { return &each == &dial; };

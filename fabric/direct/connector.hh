@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/direct/connector.hh -- makes direct connections: it listens, dials and shakes hands.
 //
-//   holder    Challenge ->            <- Hello (role, proof)       Welcome (proof) ->
-//
-// Both sides prove that they know the cluster's secret. A side that refuses closes the socket.
+// After the gate's handshake the reader sends a Request, and the holder one byte. A side that
+// refuses closes the socket.
 #pragma once
 
 #include <cstddef>

@@ -184,7 +184,7 @@ class MessageLanes::ServiceLanes final : public MessageTransport, public Message
 
   void on_peer_up(PeerId id, bool is_ours) override {
     Peer& peer = is_ours ? *lanes_.peers_.at(id) : lanes_.add_peer(id, service_, false);
-    const bool knows_lanes = lanes_.fabric_.has_feature(id, ucx::kFeatureLanes);
+    const bool knows_lanes = lanes_.fabric_.has_lanes(id);
     if (knows_lanes) peer.channel.start();
     if (peer.is_test()) {
       return knows_lanes ? peer.wake_by(0)

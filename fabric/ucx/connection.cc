@@ -20,8 +20,6 @@ constexpr size_t kBulkBytesPerTick = 256 << 10;
 constexpr uint64_t kBulkMovedBytesMin = 2048;
 // Other processes of the peer's host add to those counts, so they excuse a bulk only for so long.
 constexpr uint64_t kBulkMsMax = 120'000;
-// Of a connection for reads whose peer never rests. 2 s with the usual heartbeats.
-constexpr uint32_t kIdleTicksMin = 20;
 
 constexpr Error kGarbage{ErrorCode::kInvalid, 0,
                          "connection: the peer sent what is no frame of this protocol"};
@@ -56,43 +54,30 @@ Error error_of_connection(ucs_status_t status, bool greeting) {
 
 }  // namespace
 
-Connection::Connection(PeerId id, const ConnectionLimits& limits, UcxFabric& fabric)
+Connection::Connection(PeerId id, const Handshake& handshake, const ConnectionLimits& limits,
+                       UcxFabric& fabric)
     : id_(id),
       limits_(limits),
       fabric_(fabric),
+      handshake_(handshake),
       liveness_(limits.heartbeat_misses),
       ticks_left_(limits.greeting_ticks) {}
 
-void Connection::dial(Worker& worker, const SocketAddress& address, DialHandshake handshake,
-                      Service service) {
-  service_ = service;
-  const HandshakeFrame hello = handshake.hello();
-  handshake_ = std::move(handshake);
+void Connection::dial(Worker& worker, const SocketAddress& address) {
   dialled_address_ = address;
   host_ = address.host();
   auto endpoint = Endpoint::dial(worker, address, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
+  const HandshakeFrame hello = handshake_.hello();
   send_frame(hello.kind, hello.payload);
 }
 
-void Connection::accept(Worker& worker, ucp_conn_request_h request, ListenHandshake handshake) {
-  handshake_ = std::move(handshake);
+void Connection::accept(Worker& worker, ucp_conn_request_h request) {
   host_ = SocketAddress{Listener::dialler_of(request)}.host();
   auto endpoint = Endpoint::accept(worker, request, *this);
   if (!endpoint) return doom(endpoint.error());
   endpoint_ = std::move(*endpoint);
-}
-
-uint64_t Connection::features() const {
-  const auto* const dialled = std::get_if<DialHandshake>(&handshake_);
-  return dialled != nullptr ? dialled->protocol().features
-                            : std::get<ListenHandshake>(handshake_).protocol().features;
-}
-
-SourceNode Connection::peer() const {
-  if (const auto* const dialled = std::get_if<DialHandshake>(&handshake_)) return dialled->peer();
-  return std::get<ListenHandshake>(handshake_).peer();
 }
 
 size_t Connection::queued_bytes() const { return waiting_bytes_ + endpoint_->queued_bytes(); }
@@ -160,24 +145,19 @@ void Connection::on_frame(const ArrivedFrame& frame) {
       if (!is_up()) return doom(kTooEarly);
       return fabric_.on_bulk(*this, header->sequence, frame);
     case FrameKind::kLane:
-      if (!is_up() || (features() & kFeatureLanes) == 0) return doom(kGarbage);
+      if (!is_up() || !has_lanes()) return doom(kGarbage);
       return fabric_.on_lane_frame(*this, frame.payload);
     case FrameKind::kHeartbeat:
       if (!is_up()) return doom(kTooEarly);
       return on_heartbeat(frame.payload);
     case FrameKind::kHello:
-    case FrameKind::kChallenge:
-    case FrameKind::kProof:
     case FrameKind::kWelcome:
     case FrameKind::kRefusal: return is_up() ? doom(kGarbage) : greet(header->kind, frame.payload);
   }
 }
 
 void Connection::greet(FrameKind kind, std::span<const std::byte> payload) {
-  auto* const dialled = std::get_if<DialHandshake>(&handshake_);
-  const HandshakeStep step = dialled != nullptr
-                                 ? dialled->on_frame(kind, payload)
-                                 : std::get<ListenHandshake>(handshake_).on_frame(kind, payload);
+  const HandshakeStep step = handshake_.on_frame(kind, payload);
   if (step.reply) send_frame(step.reply->kind, step.reply->payload);
   switch (step.outcome) {
     case HandshakeStep::Outcome::kWaits: ticks_left_ = limits_.greeting_ticks; return;
@@ -193,8 +173,7 @@ void Connection::greet(FrameKind kind, std::span<const std::byte> payload) {
 
 void Connection::go_up() {
   state_ = State::kUp;
-  if (!is_ours()) service_ = std::get<ListenHandshake>(handshake_).service();
-  if ((features() & kFeatureRest) != 0 && service_ != Service::kDirectory)
+  if (service() != Service::kDirectory)
     liveness_.allow_rest(limits_.rest_after_ticks, limits_.rest_ticks);
   beat();  // the peer's period may be shorter
   for (const auto& message : waiting_) send_frame(FrameKind::kMessage, message);
@@ -212,9 +191,7 @@ void Connection::beat() {
 
 void Connection::on_heartbeat(std::span<const std::byte> payload) {
   HeartbeatFrame frame{};
-  if (!((features() & kFeatureRest) != 0 ? load_frame(payload, frame)
-                                         : load_frame(payload, frame.silent_ms_max)))
-    return doom(kGarbage);
+  if (!load_frame(payload, frame)) return doom(kGarbage);
   const bool is_cut = frame.silent_ms_max % limits_.tick_ms != 0;
   const uint32_t ticks = frame.silent_ms_max / limits_.tick_ms + (is_cut ? 1 : 0);
   is_leaving_ = false;
@@ -228,18 +205,16 @@ void Connection::note_unseen_work() {
     liveness_.on_work();
 }
 
-// A peer that never rests may have work that no frame shows, except on a connection for reads.
 bool Connection::may_give_way() {
-  if (!is_up() || is_doomed() || service_ == Service::kDirectory) return false;
+  if (!is_up() || is_doomed() || service() == Service::kDirectory) return false;
   note_unseen_work();
-  if ((features() & kFeatureRest) != 0) return liveness_.is_silent();
-  return service_ == Service::kReads && idle_ticks() >= kIdleTicksMin;
+  return liveness_.is_silent();
 }
 
 // Only the dialler begins work, so nothing is lost if it is the one that hangs up. The request
 // counts as work: a dialler that is dead loses the connection after the short deadline.
 void Connection::give_way() {
-  if (is_ours() || (features() & kFeatureRest) == 0) return doom(kGaveWay);
+  if (is_ours()) return doom(kGaveWay);
   is_leaving_ = true;
   liveness_.on_work();
   beat();
@@ -265,10 +240,10 @@ void Connection::tick(uint32_t beat_ticks) {
     return;
   }
   // A node renews its lease four times a second. Under a longer promise, those messages suffice.
-  if (is_ours() && service_ == Service::kDirectory) beat_ticks *= 2;
+  if (is_ours() && service() == Service::kDirectory) beat_ticks *= 2;
   beat_ticks_ = beat_ticks;
   watch_bulks(beat_ticks);
-  if (service_ != Service::kDirectory) note_unseen_work();
+  if (service() != Service::kDirectory) note_unseen_work();
   const auto patience_ticks = static_cast<uint32_t>(largest_bulk_bytes_ / kBulkBytesPerTick);
   switch (liveness_.tick(beat_ticks, patience_ticks)) {
     case Liveness::Verdict::kFine: return;

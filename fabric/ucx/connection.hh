@@ -15,7 +15,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "fabric/message_transport.hh"
@@ -30,7 +29,7 @@ class UcxFabric;
 
 namespace obj::ucx {
 
-// A handshake takes about twelve round trips, and ends after this long even if it still advances.
+// A handshake takes about eleven round trips, and ends after this long even if it still advances.
 inline constexpr uint32_t kHandshakeMsMax = 10'000;
 
 // Limits of one connection, in ticks of half a heartbeat period.
@@ -50,22 +49,24 @@ class Connection {
  public:
   enum class State : uint8_t { kGreeting, kRefused, kUp };
 
-  Connection(PeerId id, const ConnectionLimits& limits, UcxFabric& fabric);
+  Connection(PeerId id, const Handshake& handshake, const ConnectionLimits& limits,
+             UcxFabric& fabric);
 
   // Dials; a failure dooms it.
-  void dial(Worker& worker, const SocketAddress& address, DialHandshake handshake, Service service);
+  void dial(Worker& worker, const SocketAddress& address);
   // Takes over an arrived request; a failure dooms it.
-  void accept(Worker& worker, ucp_conn_request_h request, ListenHandshake handshake);
+  void accept(Worker& worker, ucp_conn_request_h request);
 
   PeerId id() const { return id_; }
-  uint64_t features() const;  // that both sides have, once it is up
-  bool is_ours() const { return std::holds_alternative<DialHandshake>(handshake_); }
+  // Whether both sides can have lanes, once it is up.
+  bool has_lanes() const { return (handshake_.common_features() & kFeatureLanes) != 0; }
+  bool is_ours() const { return handshake_.is_of_dialler(); }
   bool is_up() const { return state_ == State::kUp; }
   // The upper layer knows of it: it gets an on_peer_down().
   bool is_known() const { return is_ours() || is_up(); }
   // Known once it is up, and from the start if it is ours.
-  Service service() const { return service_; }
-  SourceNode peer() const;
+  Service service() const { return handshake_.service(); }
+  SourceNode peer() const { return handshake_.peer(); }
   // REQUIRES: is_ours().
   const SocketAddress& dialled_address() const { return dialled_address_; }
   bool is_doomed() const { return why_.has_value(); }
@@ -129,8 +130,7 @@ class Connection {
   UcxFabric& fabric_;
 
   State state_ = State::kGreeting;
-  Service service_ = Service::kDirectory;
-  std::variant<std::monostate, DialHandshake, ListenHandshake> handshake_;
+  Handshake handshake_;
   SocketAddress dialled_address_{};
   std::unique_ptr<Endpoint> endpoint_;
   std::optional<Error> why_;  // doomed

@@ -14,14 +14,13 @@ namespace obj::ucx {
 
 static_assert(std::endian::native == std::endian::little, "the wire is little-endian");
 
+// A hello and a refusal have these numbers in all releases.
 enum class FrameKind : uint8_t {
   kHello = 1,
-  kChallenge,
-  kProof,
   kWelcome,
-  kRefusal,
   kHeartbeat,
   kMessage,
+  kRefusal = 5,
   kBulk,
   kLane,  // needs kFeatureLanes
 };

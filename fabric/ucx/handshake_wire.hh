@@ -2,14 +2,12 @@
 // fabric/ucx/handshake_wire.hh -- handshake frames. Layout: "Frames" in docs/internals/ucx.md.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <span>
 #include <type_traits>
 
-#include "base/protocol.hh"
 #include "fabric/ucx/frame.hh"
 
 namespace obj {
@@ -23,58 +21,28 @@ inline constexpr size_t kServices = 5;
 namespace obj::ucx {
 
 inline constexpr uint32_t kHandshakeMagic = 0x42464a4f;  // "OJFB"
-// A holder names its port for direct connections. Without it, that offer is of a stream of 0.2.
-inline constexpr uint64_t kFeatureDirectPort = 1;
-inline constexpr uint64_t kFeatureBegunReads = 2;  // OrderRecord::has_begun
-// Not in kFabricProtocol: only a daemon that can have message lanes names it.
-inline constexpr uint64_t kFeatureLanes = 4;
-inline constexpr uint64_t kFeatureRest = 8;  // all of HeartbeatFrame
-// Of frames, reads and the messages between nodes. Release 0.1 has version 5.
-inline constexpr Protocol kFabricProtocol{
-    .oldest = 6, .newest = 6, .features = kFeatureDirectPort | kFeatureBegunReads | kFeatureRest};
+inline constexpr uint8_t kFeatureLanes = 1;              // the daemon can have message lanes
 
-using Nonce = std::array<std::byte, 16>;
-using Proof = std::array<std::byte, 32>;  // HMAC-SHA256
-
-// A later release may append fields.
-struct HelloFrame {
+// How a hello and a refusal begin. It is the same in all releases.
+struct Preface {
   uint32_t magic;
-  uint16_t newest;
-  uint8_t service;
-  uint8_t reserved0;
-  uint32_t node;
-  uint16_t oldest;  // 0: `newest` is the only version
-  uint16_t reserved1;
-  uint64_t incarnation;
-  Nonce nonce;
-  uint64_t features;
+  uint16_t protocol;
+  uint8_t subject;   // of a hello the Service, of a refusal the RefusalReason
+  uint8_t features;  // of a hello
 };
-static_assert(sizeof(HelloFrame) == 48 && offsetof(HelloFrame, nonce) == 24);
+static_assert(sizeof(Preface) == 8);
+
+struct HelloFrame {
+  Preface preface;
+  uint32_t node;
+  uint32_t reserved;  // must stay 0, or a listener of release 0.5 may not refuse the protocol
+  uint64_t incarnation;
+};
+static_assert(sizeof(HelloFrame) == 24);
 static_assert(sizeof(FrameHeader) + sizeof(HelloFrame) <= kHelloFrameBytesMax);
 
-// A challenge is these fields, those that a later release appends, and the listener's proof.
-struct ListenerFields {
-  uint32_t node;
-  uint16_t oldest;
-  uint16_t newest;
-  uint64_t incarnation;
-  Nonce nonce;
-  uint64_t features;
-};
-static_assert(sizeof(ListenerFields) == 40);
+enum class RefusalReason : uint8_t { kProtocol = 1, kService, kMalformed };
 
-enum class RefusalReason : uint8_t { kVersion = 1, kSecret, kService, kMalformed, kFull };
-
-// The same in all releases.
-struct RefusalFrame {
-  uint32_t magic;
-  uint16_t newest;  // the refuser's
-  RefusalReason reason;
-  uint8_t reserved;
-};
-static_assert(sizeof(RefusalFrame) == 8);
-
-// Without kFeatureRest, only the first field counts.
 struct HeartbeatFrame {
   uint32_t silent_ms_max;
   uint8_t rests;  // these two as in Liveness::Beat
@@ -84,7 +52,7 @@ struct HeartbeatFrame {
 };
 static_assert(sizeof(HeartbeatFrame) == 8);
 
-// False: the bytes are too few. Those that follow are of a later release.
+// False: the bytes are too few.
 template <class Frame>
 bool load_frame(std::span<const std::byte> bytes, Frame& frame) {
   static_assert(std::is_trivially_copyable_v<Frame>);

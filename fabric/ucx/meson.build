@@ -10,7 +10,7 @@ socket_address_dep = declare_dependency(link_with: socket_address_lib, dependenc
 
 # By itself, for objrun too.
 handshake_deps = [socket_address_dep, log_dep, libcrypto]
-handshake_lib = static_library('handshake', 'gate/gate_handshake.cc', 'handshake.cc', dependencies: handshake_deps)
+handshake_lib = static_library('handshake', 'gate/gate_handshake.cc', dependencies: handshake_deps)
 handshake_dep = declare_dependency(link_with: handshake_lib, dependencies: handshake_deps)
 
 ucx_lib = static_library('ucx',
@@ -20,6 +20,7 @@ ucx_lib = static_library('ucx',
   'gate/gated_socket.cc',
   'gate/imports.cc',
   'gate/socket_calls.cc',
+  'handshake.cc',
   'listener.cc',
   'liveness.cc',
   'read_answerer.cc',

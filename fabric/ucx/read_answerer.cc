@@ -102,17 +102,17 @@ void ReadAnswerer::answer(PeerId peer, Reader& reader, const OrderRecord& order)
   const bool is_record = order.slot == kRecordSlot && order.generation < 2 * kReplacedPut;
   if (is_record && source_.records() != nullptr) return ask_record(peer, reader, order);
   if (order.kind == OrderKind::kRead) return answer_read(peer, reader, order);
-  answer_check(peer, reader, order);
+  answer_check(peer, order);
 }
 
-inline RemoteCopy ReadAnswerer::copy_of(const Reader& reader, const OrderRecord& order) const {
+inline RemoteCopy ReadAnswerer::copy_of(const OrderRecord& order) {
   RemoteCopy copy{.node = {}, .id = order.id, .slot = order.slot, .generation = order.generation};
-  copy.has_begun = reader.says_begun ? order.has_begun != 0 : source_.is_staged(copy);
+  copy.has_begun = order.has_begun != 0;
   return copy;
 }
 
 void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& order) {
-  const auto held = source_.hold(copy_of(reader, order));
+  const auto held = source_.hold(copy_of(order));
   if (!held) {
     flush_unless_room(peer, 0);
     return answers_.add_answer(order.number, AnswerKind::kStale);
@@ -214,9 +214,9 @@ void ReadAnswerer::on_bulk_sent(PeerId peer, uint64_t token) {
   reader->second.bulk_bytes -= sent.size_bytes;
 }
 
-void ReadAnswerer::answer_check(PeerId peer, const Reader& reader, const OrderRecord& order) {
+void ReadAnswerer::answer_check(PeerId peer, const OrderRecord& order) {
   flush_unless_room(peer, sizeof(SightingRecord));
-  if (const auto sighting = source_.look(copy_of(reader, order))) {
+  if (const auto sighting = source_.look(copy_of(order))) {
     answers_.add_sighting(order.number, *sighting);
   } else {
     answers_.add_answer(order.number, AnswerKind::kStale);

@@ -73,9 +73,7 @@ class ReadAnswerer {
       : fabric_(fabric), source_(source), limits_(limits) {}
 
   bool knows(PeerId peer) const { return readers_.contains(peer); }
-  void on_peer_up(PeerId peer) {
-    readers_[peer].says_begun = fabric_.has_feature(peer, kFeatureBegunReads);
-  }
+  void on_peer_up(PeerId peer) { readers_[peer]; }
   // What UCX still sends is let go of later, one by one.
   void on_peer_down(PeerId peer);
   void on_orders(PeerId peer, std::span<const std::byte> message);
@@ -115,7 +113,6 @@ class ReadAnswerer {
     uint32_t bulk_count = 0;
     uint64_t bulk_bytes = 0;
     bool takes_nothing = false;  // of what was being sent at the last look
-    bool says_begun = false;
   };
   struct Sending {
     PeerId peer;
@@ -133,8 +130,8 @@ class ReadAnswerer {
   uint32_t serve(PeerId peer, Reader& reader);
   void answer(PeerId peer, Reader& reader, const OrderRecord& order);
   void answer_read(PeerId peer, Reader& reader, const OrderRecord& order);
-  RemoteCopy copy_of(const Reader& reader, const OrderRecord& order) const;
-  void answer_check(PeerId peer, const Reader& reader, const OrderRecord& order);
+  static RemoteCopy copy_of(const OrderRecord& order);
+  void answer_check(PeerId peer, const OrderRecord& order);
   void answer_hurry(PeerId peer, Reader& reader, const OrderRecord& order);
   void ask_record(PeerId peer, Reader& reader, const OrderRecord& order);
   void answer_record(PeerId peer, Reader& reader);

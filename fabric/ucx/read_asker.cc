@@ -178,9 +178,7 @@ uint32_t ReadAsker::flush(Link& link) {
   while (begun < link.unsent.size() && may_flush(link)) {
     orders_.clear();
     while (begun < link.unsent.size() && orders_.has_room(sizeof(OrderRecord))) {
-      OrderRecord& order = link.unsent[begun++];
-      if (order.has_begun != 0 && !fabric_.has_feature(link.peer, kFeatureBegunReads))
-        order.has_begun = 0;
+      const OrderRecord& order = link.unsent[begun++];
       PendingRead* const read = link.pending.find(order.number);
       if (read == nullptr) continue;  // hurried, or answered before it could be
       if (read->state == PendingRead::State::kUnsent) {

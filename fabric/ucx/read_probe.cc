@@ -157,9 +157,7 @@ void ReadProbe::send_order(OrderKind kind, uint32_t number) {
 void ReadProbe::on_message(std::span<const std::byte> message) {
   if (is_done()) return;
   if (const auto offer = decode_stream_offer(message)) {
-    if (measure_ && fabric_.has_feature(peer_, kFeatureDirectPort)) {
-      result_.stream_port = offer->port;
-    }
+    if (measure_) result_.stream_port = offer->port;
     return;
   }
   const auto answers = decode_answers(message);

@@ -44,7 +44,6 @@ class ProbeSource final : public ReadSource {
   void lease(uint32_t slot, uint64_t generation) override { objects_.lease(slot, generation); }
   RecordSource* records() override { return objects_.records(); }
   void on_sent(uint64_t size_bytes) override { objects_.on_sent(size_bytes); }
-  bool is_staged(const RemoteCopy& copy) const override { return objects_.is_staged(copy); }
   Result<SlotSighting> look(const RemoteCopy& copy) override {
     if (!is_probe(copy.slot, copy.generation)) return objects_.look(copy);
     return SlotSighting{};

@@ -9,7 +9,6 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "base/parse.hh"
 #include "base/os/descriptor_limit.hh"
 #include "fabric/ucx/handshake.hh"
 
@@ -49,27 +48,6 @@ uint32_t peers_that_fit(uint32_t wanted) {
   constexpr uint64_t kDescriptorsEach = 2 * 2;
   const uint64_t fitting = descriptors_max() / kDescriptorsEach;
   return static_cast<uint32_t>(std::min<uint64_t>(wanted, fitting));
-}
-
-// A secret is taken as it is, and a weak one is not refused, since older nodes may have it too.
-void warn_of_secret(const std::string& secret, const ucx::SocketAddress& listen) {
-  constexpr size_t kSecretBytesMin = 16;
-  constexpr const char* kMend =
-      "give all nodes and directories a secret_file from `head -c 32 /dev/urandom | base64`";
-  if (secret.empty()) {
-    if (listen.is_loopback()) return;
-    log::warn("no_secret",
-              {{"listen", ucx::to_string(listen.storage)},
-               {"note", "anyone who reaches this port can read and delete all objects"},
-               {"mend", "set secret_file on all nodes and directories"}});
-  } else if (trimmed(secret).size() < kSecretBytesMin) {
-    log::remind(log::Level::kWarn, "weak_secret",
-                {{"note", "a secret of fewer than 16 bytes can be guessed"}, {"mend", kMend}});
-  } else if (trimmed(secret) != secret) {
-    log::remind(log::Level::kWarn, "secret_has_blanks",
-                {{"note", "blanks or a byte order mark at its ends count as a part of the secret"},
-                 {"mend", kMend}});
-  }
 }
 
 }  // namespace
@@ -121,8 +99,6 @@ Result<void> UcxFabric::start() {
   if (!where) return {};
   gate_->expect_listener();
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen, options_.ports));
-  warn_of_secret(options_.secret.own, *where);
-  if (options_.secret.accepted) warn_of_secret(*options_.secret.accepted, *where);
   return check_gate(*where);
 }
 
@@ -200,9 +176,9 @@ std::optional<SourceNode> UcxFabric::identity(PeerId peer) const {
   return connection->peer();
 }
 
-bool UcxFabric::has_feature(PeerId peer, uint64_t feature) const {
+bool UcxFabric::has_lanes(PeerId peer) const {
   const ucx::Connection* const connection = find(peer);
-  return connection != nullptr && connection->is_up() && (connection->features() & feature) != 0;
+  return connection != nullptr && connection->is_up() && connection->has_lanes();
 }
 
 ucx::Connection* UcxFabric::find(PeerId peer) const {
@@ -210,13 +186,14 @@ ucx::Connection* UcxFabric::find(PeerId peer) const {
   return found != connections_.end() ? found->second.get() : nullptr;
 }
 
-ucx::Connection& UcxFabric::add_connection() {
+ucx::Connection& UcxFabric::add_connection(const ucx::Handshake& handshake) {
   if (!has_connections()) {
     next_tick_ns_ = 0;
     if (timer_) timer_->wake();
   }
   const PeerId id = ++last_peer_;
-  auto& connection = connections_[id] = std::make_unique<ucx::Connection>(id, limits_, *this);
+  auto& connection = connections_[id] =
+      std::make_unique<ucx::Connection>(id, handshake, limits_, *this);
   needs_room_ = excess() > 0;
   return *connection;
 }
@@ -257,13 +234,11 @@ Result<PeerId> UcxFabric::dial(Service service, const std::string& address) {
                                  "dial: an IPv4 address here and an IPv6 one there; all nodes and "
                                  "the directory must have one kind"});
   }
-  ucx::Connection& connection = add_connection();
+  ucx::Connection& connection =
+      add_connection(ucx::Handshake::of_dialler(options_.self, features_, service));
   if (service == Service::kDirectory) dials_[connection.id()] = address;
   gate_->select();
-  connection.dial(
-      *worker_, where,
-      ucx::DialHandshake(options_.self, service, options_.secret, ucx::random_nonce(), protocol_),
-      service);
+  connection.dial(*worker_, where);
   if (connection.endpoint() != nullptr) {
     by_endpoint_[connection.endpoint()->get()] = &connection;
   }
@@ -285,7 +260,7 @@ Result<void> UcxFabric::send(PeerId peer, std::span<const std::byte> message) {
 
 void UcxFabric::offer_lanes(OnLaneFrame on_frame) {
   on_lane_frame_ = std::move(on_frame);
-  protocol_.features |= ucx::kFeatureLanes;
+  features_ |= ucx::kFeatureLanes;
 }
 
 void UcxFabric::send_for_lane(PeerId peer, ucx::FrameKind kind,
@@ -460,12 +435,12 @@ uint32_t UcxFabric::accept_requests() {
       listener_->reject(request);
       continue;
     }
-    std::array<bool, kServices> offered;
-    std::ranges::transform(handlers_, offered.begin(), [](auto* h) { return h != nullptr; });
-    ucx::Connection& connection = add_connection();
-    connection.accept(*worker_, request,
-                      ucx::ListenHandshake(options_.self, offered, options_.secret,
-                                           ucx::random_nonce(), protocol_));
+    ucx::Handshake::Services offered;
+    for (size_t service = 0; service < kServices; service++)
+      offered[service] = handlers_[service] != nullptr;
+    ucx::Connection& connection =
+        add_connection(ucx::Handshake::of_listener(options_.self, features_, offered));
+    connection.accept(*worker_, request);
     if (connection.endpoint() != nullptr) {
       by_endpoint_[connection.endpoint()->get()] = &connection;
     }

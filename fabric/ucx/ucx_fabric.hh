@@ -80,8 +80,8 @@ class UcxFabric final : public EventSource {
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
   // Who the peer proved to be. Nothing: not up.
   std::optional<SourceNode> identity(PeerId peer) const;
-  // False if the peer is not up.
-  bool has_feature(PeerId peer, uint64_t feature) const;
+  // Whether the peer is up, and both sides have called offer_lanes().
+  bool has_lanes(PeerId peer) const;
 
   // Time passed: heartbeats, deadlines. Needed at next_step_ns(), harmless at any time.
   void step(uint64_t now_ns) {
@@ -198,7 +198,7 @@ class UcxFabric final : public EventSource {
   void leave(PeerId peer);
   bool has_connections() const { return !connections_.empty() || !closing_.empty(); }
 
-  ucx::Connection& add_connection();
+  ucx::Connection& add_connection(const ucx::Handshake& handshake);
   ucx::Connection* find(PeerId peer) const;
   MessageHandler* handler(const ucx::Connection& connection) const {
     return handlers_[static_cast<size_t>(connection.service())];
@@ -222,7 +222,7 @@ class UcxFabric final : public EventSource {
   std::array<MessageHandler*, kServices> handlers_{};
   ucx::BulkHandler* bulk_handler_ = nullptr;
   OnLaneFrame on_lane_frame_;
-  Protocol protocol_ = ucx::kFabricProtocol;
+  uint8_t features_ = 0;
   std::array<uint64_t, kServices> sent_messages_{};
   std::vector<PeerId> doomed_;
   std::vector<PeerId> asked_to_leave_;

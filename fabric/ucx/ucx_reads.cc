@@ -64,18 +64,16 @@ bool UcxReads::arm() { return !answerer_.has_work() && !asker_.has_work(); }
 void UcxReads::on_peer_up(PeerId peer, bool is_ours) {
   if (ucx::ReadProbe* const probe = probe_of(peer)) return probe->on_peer_up();
   MessageTransport& messages = fabric_.transport(Service::kReads);
-  const bool knows_ports = fabric_.has_feature(peer, ucx::kFeatureDirectPort);
-  if (is_ours && !asker_.knows(peer) && !knows_ports) return messages.hang_up(peer);
   if (is_ours) return asker_.on_peer_up(peer);
   answerer_.on_peer_up(peer);
-  if (direct_.own == 0 || !knows_ports) return;
+  if (direct_.own == 0) return;
   // A reader that does not get it reads through UCX.
   static_cast<void>(messages.send(peer, ucx::encode_stream_offer({direct_.own})));
 }
 
 void UcxReads::on_offer(PeerId peer, const ucx::StreamOffer& offer) {
   const std::optional<SourceNode> holder = fabric_.identity(peer);
-  if (!direct_.on_port || !holder || !fabric_.has_feature(peer, ucx::kFeatureDirectPort)) return;
+  if (!direct_.on_port || !holder) return;
   const bool is_for_reads = asker_.knows(peer);
   direct_.on_port(*holder, is_for_reads ? peer : 0,
                   fabric_.dialled_address(peer).with_port(offer.port));

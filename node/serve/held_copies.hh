@@ -35,9 +35,6 @@ class HeldCopies : public ReadSource {
   void let_go(uint32_t slot, uint64_t generation) override;
   void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
   Result<SlotSighting> look(const RemoteCopy& copy) override;
-  bool is_staged(const RemoteCopy& copy) const override {
-    return store_.look_staged({copy.slot, copy.generation}).has_value();
-  }
   bool is_kept(uint32_t slot, uint64_t generation) override {
     return leases_.is_kept({slot, generation});
   }

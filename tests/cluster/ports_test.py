@@ -70,14 +70,6 @@ def ask(line, record):
     return line.recv(40)
 
 
-def gated_ports(daemon):
-    """The direct port has a handshake of its own, in which it speaks first."""
-    def is_gated(port):
-        with dial(port) as line:
-            return ask(line, GREETING).startswith(b"objgate")
-    return list(filter(is_gated, ports_of(daemon)))
-
-
 def claim(answer, port, secret=SECRET):
     """As docs/internals/gate.md describes it."""
     nonce, label = os.urandom(16), b"gate dialler"
@@ -113,8 +105,8 @@ def test_no_stray_byte_reaches_ucx(cluster):
 
 def test_a_proof_holds_for_one_secret_connection_and_port(cluster):
     first, second = [cluster.add() for _ in range(2)]
-    assert len(gated_ports(first)) == 4
-    for port in gated_ports(first):
+    assert len(ports_of(first)) == 5
+    for port in ports_of(first):
         with dial(port) as line:
             line.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             recorded = claim(ask(line, GREETING), port)
@@ -163,10 +155,11 @@ def test_a_foreign_server_in_place_of_the_directory_is_named(start):
 
 def test_allowed_networks_needs_no_capability(cluster):
     first, second = [cluster.add(allowed_networks="127.0.0.1") for _ in range(2)]
-    gated = gated_ports(first)
+    verdicts = []
     for port in ports_of(first):
-        with dial(port, "127.0.0.9") as line:
-            assert ask(line, GREETING)[7] == OTHER_NETWORK if port in gated else not line.recv(1)
+        with dial(port, "127.0.0.9") as line, contextlib.suppress(ConnectionError):
+            verdicts += ask(line, GREETING)[7:8]
+    assert verdicts == [OTHER_NETWORK] * 4  # the direct port hangs up without an answer
     wait_until(lambda: re.search("from=127.0.0.9 .*allowed_networks", first.log()))
     check_reads(first, second)
 

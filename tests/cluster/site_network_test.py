@@ -116,16 +116,6 @@ class SystemUcx(Hosts):
             self.assertIn(name, events(second, "ucx_variable_ignored"))
         self.assertNotIn("UCX_TCP_RCVBUF", events(second, "ucx_variable_ignored"))
 
-    def test_a_missing_secret_is_reported_off_loopback_only(self):
-        secret = self.enterContext(tempfile.NamedTemporaryFile("w"))
-        print("a secret", file=secret, flush=True)
-        for node, is_open in ((self.node(1, "10.1.0.1"), True), (self.node(1, "127.0.0.1"), False),
-                              (self.node(2, "10.1.0.2", "--secret-file", secret.name), False)):
-            self.assertEqual(bool(events(node, "no_secret")), is_open)
-            findings = map(json.loads, node.call("doctor", "--json").stdout.splitlines())
-            warnings = [each["check"] for each in findings if each["verdict"] == "warning"]
-            self.assertEqual("secret" in warnings, is_open)
-
 
 # Prints those of the arguments HOST:PORT that begin a handshake with the first argument.
 KNOCK = """import contextlib, socket, sys
@@ -134,7 +124,7 @@ for each in sys.argv[2:]:
     dialler = socket.create_connection((host.strip("[]"), port), 20, (sys.argv[1], 0))
     with dialler, contextlib.suppress(ConnectionError):
         dialler.sendall(b"OBJGATE1")
-        if dialler.recv(40).startswith((b"objgate" + bytes(1), b"OJD1")):
+        if dialler.recv(40).startswith(b"objgate" + bytes(1)):
             print(each)"""
 
 

@@ -50,14 +50,16 @@ void stream_offer(std::span<const std::byte> bytes) {
     expect(same(encode_stream_offer(*offer), bytes.first(encode_stream_offer(*offer).size())));
 }
 
-// Without the secret nobody passes, whatever is said in whatever order.
-template <class Handshake>
+// Nobody passes twice, or for a service that is not offered.
 void greet(Handshake handshake, std::span<const std::byte> bytes) {
+  bool is_done = false;
   while (bytes.size() >= 2) {
     const auto kind = static_cast<FrameKind>(bytes[0]);
     const size_t size = std::min<size_t>(std::to_integer<size_t>(bytes[1]), bytes.size() - 2);
-    expect(handshake.on_frame(kind, bytes.subspan(2, size)).outcome !=
-           HandshakeStep::Outcome::kPassed);
+    using enum HandshakeStep::Outcome;
+    const auto outcome = handshake.on_frame(kind, bytes.subspan(2, size)).outcome;
+    expect(outcome == kRefused || (!is_done && handshake.service() == Service::kNode));
+    is_done = is_done || outcome != kWaits;
     bytes = bytes.subspan(2 + size);
   }
 }
@@ -67,13 +69,12 @@ void greet(Handshake handshake, std::span<const std::byte> bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   using namespace obj::ucx;
-  constexpr bool kOffered[obj::kServices] = {true, true, true, true};
   const auto bytes = std::as_bytes(std::span(data, size_bytes));
   static_cast<void>(decode_frame_header(bytes));
   orders(bytes);
   answers(bytes);
   stream_offer(bytes);
-  greet(ListenHandshake({1, 1}, kOffered, "secret", {}), bytes);
-  greet(DialHandshake({1, 1}, obj::Service::kNode, "secret", {}), bytes);
+  greet(Handshake::of_listener({1, 1}, 0, 0b10), bytes);
+  greet(Handshake::of_dialler({1, 1}, 0, obj::Service::kNode), bytes);
   return 0;
 }

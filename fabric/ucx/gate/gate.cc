@@ -148,7 +148,7 @@ void Gate::on_settled(int fd, const GatedSocket& socket) {
   if (socket.why() == GateVerdict::kHungUp) return;
   if (socket.is_dialled()) return log_refused_dial(socket.why(), own_end(fd), socket.peer());
   all_refused++;
-  log_refusal(socket.why(), socket.peer());
+  log_refusal(socket.why(), socket.peer(), terms_.secrets);
 }
 
 void Gate::end(int fd, GateVerdict why) {
@@ -246,7 +246,7 @@ bool Gate::has_data_port_at(const SocketAddress& host) const {
 
 bool Gate::admits(const SocketAddress& peer) const {
   if (terms_.rules.allows(*peer.get())) return true;
-  log_refusal(GateVerdict::kOtherNetwork, peer);
+  log_refusal(GateVerdict::kOtherNetwork, peer, terms_.secrets);
   return false;
 }
 
@@ -257,7 +257,7 @@ void Gate::bind_source(int fd, const SocketAddress& peer) const {
 std::optional<Error> Gate::why_dial_failed(const SocketAddress& listener) const {
   const auto held = socket_calls::lock();
   const auto last = last_dials_.find(to_string(listener.storage));
-  return last != last_dials_.end() ? error_of_dial(last->second) : std::nullopt;
+  return last != last_dials_.end() ? error_of_dial(last->second, terms_.secrets) : std::nullopt;
 }
 
 bool Gate::has_heard_from(const SocketAddress& listener) const {

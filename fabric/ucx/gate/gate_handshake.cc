@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/ucx/gate/gate_handshake.hh"
 
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 
 #include <array>
 #include <cerrno>
 #include <span>
 
-#include "fabric/ucx/handshake.hh"
+#include "base/byte_codec.hh"
+#include "base/check.hh"
+#include "base/protocol.hh"
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
@@ -21,6 +27,13 @@ std::string as_text(std::span<const std::byte> bytes) {
 
 std::span<const std::byte> text_bytes(std::string_view text) {
   return std::as_bytes(std::span(text));
+}
+
+Nonce random_nonce() {
+  Nonce nonce;
+  // Up to 256 bytes come whole, once the kernel has entropy at all (getrandom(2)).
+  OBJ_CHECK(::getrandom(nonce.data(), nonce.size(), 0) == std::ssize(nonce));
+  return nonce;
 }
 
 const char* label_of(GateHandshake::Side side) {
@@ -64,12 +77,16 @@ void GateHandshake::take(std::string_view bytes) {
 }
 
 void GateHandshake::take_as_listener(std::string_view record) {
-  if (!is_second_) return answer(objection_, nonces_);
+  if (!is_second_)
+    return answer(objection_, nonces_ + as_text(ByteWriter().u16(kProtocol).bytes()));
   nonces_ += record.substr(0, sizeof(Nonce));
-  if (!is_proof_of(Side::kDialler, record.substr(sizeof(Nonce)))) {
-    return answer(GateVerdict::kOtherSecret);
+  const std::string_view proof = record.substr(sizeof(Nonce));
+  if (is_proof_of(Side::kDialler, proof)) {
+    return answer(GateVerdict::kProved, proof_of(Side::kListener, secrets_.own));
   }
-  answer(GateVerdict::kProved, proof_of(Side::kListener));
+  answer(GateVerdict::kOtherSecret);
+  // Only those releases can run without a secret.
+  if (proof == proof_of(Side::kDialler, "")) verdict_ = GateVerdict::kOldRelease;
 }
 
 void GateHandshake::take_as_dialler(std::string_view record) {
@@ -78,12 +95,14 @@ void GateHandshake::take_as_dialler(std::string_view record) {
   const std::string_view content = record.substr(kAnswerMagic.size() + 1);
   if (said != (is_second_ ? kProved : kPending)) {
     verdict_ = said > kProved && said < kForeign ? said : kForeign;
+    if (verdict_ == kOtherSecret && is_listener_old_) verdict_ = kOldRelease;
   } else if (is_second_) {
     verdict_ = is_proof_of(Side::kListener, content) ? kProved : kOtherSecret;
   } else {
     output_ += nonces_;
     nonces_.insert(0, content.substr(0, sizeof(Nonce)));
-    output_ += proof_of(Side::kDialler);
+    output_ += proof_of(Side::kDialler, secrets_.own);
+    is_listener_old_ = ByteReader(text_bytes(content.substr(sizeof(Nonce)))).u16() == 0;
   }
 }
 
@@ -93,14 +112,24 @@ void GateHandshake::answer(GateVerdict verdict, std::string_view content) {
   output_.append(kAnswerMagic).append(1, static_cast<char>(verdict)).append(content).resize(end);
 }
 
-std::string GateHandshake::proof_of(Side side) const {
-  return as_text(
-      make_proof(secrets_.own, label_of(side), text_bytes(nonces_), text_bytes(listener_)));
+std::string GateHandshake::proof_of(Side side, const std::string& secret) const {
+  ByteWriter text;
+  text.text(label_of(side)).u64(nonces_.size()).raw(text_bytes(nonces_)).raw(text_bytes(listener_));
+  Proof proof;
+  // c_str(): HMAC() takes a null key for "the one of the last call".
+  OBJ_CHECK(::HMAC(::EVP_sha256(), secret.c_str(), static_cast<int>(secret.size()),
+                   reinterpret_cast<const unsigned char*>(text.bytes().data()), text.size(),
+                   reinterpret_cast<unsigned char*>(proof.data()), nullptr) != nullptr);
+  return as_text(proof);
 }
 
+// Its time does not depend on the proof.
 bool GateHandshake::is_proof_of(Side side, std::string_view proof) const {
-  return is_proof(text_bytes(proof), secrets_, label_of(side), text_bytes(nonces_),
-                  text_bytes(listener_));
+  const auto fits = [&](const std::string& secret) {
+    return ::CRYPTO_memcmp(proof.data(), proof_of(side, secret).data(), sizeof(Proof)) == 0;
+  };
+  const bool is_of_accepted = secrets_.accepted && fits(*secrets_.accepted);
+  return fits(secrets_.own) || is_of_accepted;
 }
 
 // A new socket has room for a whole handshake.

@@ -3,6 +3,7 @@
 // anything else is said. See "The handshake" in docs/internals/gate.md.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -10,9 +11,11 @@
 #include <utility>
 
 #include "base/secrets.hh"
-#include "fabric/ucx/handshake_wire.hh"
 
 namespace obj::ucx {
+
+using Nonce = std::array<std::byte, 16>;
+using Proof = std::array<std::byte, 32>;  // HMAC-SHA256
 
 enum class GateVerdict : uint8_t {
   // A listener sends these numbers.
@@ -23,6 +26,7 @@ enum class GateVerdict : uint8_t {
   kNoDataPort,    // UCX has none at the address that was dialled
   // These stay on the side that finds them.
   kForeign,
+  kOldRelease,  // the secrets differ, and the peer is of release 0.5 or older
   kSilent,
   kHungUp,
 };
@@ -57,7 +61,7 @@ class GateHandshake {
   void take_as_listener(std::string_view record);
   void take_as_dialler(std::string_view record);
   void answer(GateVerdict verdict, std::string_view content = {});
-  [[nodiscard]] std::string proof_of(Side side) const;
+  [[nodiscard]] std::string proof_of(Side side, const std::string& secret) const;
   [[nodiscard]] bool is_proof_of(Side side, std::string_view proof) const;
 
   Side side_;
@@ -67,6 +71,7 @@ class GateHandshake {
   GateVerdict objection_;
   GateVerdict verdict_ = GateVerdict::kPending;
   bool is_second_ = false;  // the peer's first record has come
+  bool is_listener_old_ = false;
   std::string input_;
   std::string output_;
 };

@@ -5,18 +5,25 @@
 #include <optional>
 
 #include "base/log.hh"
+#include "base/protocol.hh"
 #include "base/result.hh"
 #include "fabric/ucx/gate/gate_handshake.hh"
+#include "fabric/ucx/lasting_text.hh"
 #include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
 
-inline std::optional<Error> error_of_dial(GateVerdict why) {
+inline std::optional<Error> error_of_dial(GateVerdict why, const Secrets& secrets) {
   switch (why) {
     case GateVerdict::kOtherSecret:
-      return Error{ErrorCode::kInvalid, 0,
-                   "handshake: the peer has another cluster secret, or is reached through NAT; "
-                   "give all nodes the same secret_file"};
+      return Error{
+          ErrorCode::kInvalid, 0,
+          lasting_text("handshake: the peer has another cluster secret, or is reached through NAT; "
+                       "copy the secret_file of one node to all others, which here is " +
+                       secrets.file)};
+    case GateVerdict::kOldRelease:
+      return Error{ErrorCode::kVersion, 0,
+                   lasting_text("handshake: " + why_refused("the peer", 0, "this daemon"))};
     case GateVerdict::kOtherNetwork:
       return Error{ErrorCode::kInvalid, 0,
                    "handshake: allowed_networks of the listener lacks the address that was dialled "
@@ -32,10 +39,10 @@ inline std::optional<Error> error_of_dial(GateVerdict why) {
   }
 }
 
-inline void log_refusal(GateVerdict why, const SocketAddress& peer) {
+inline void log_refusal(GateVerdict why, const SocketAddress& peer, const Secrets& secrets) {
   if (why == GateVerdict::kForeign || why == GateVerdict::kSilent) {
     log::debug("stranger_refused", {{"from", peer.host()}});
-  } else if (const auto error = error_of_dial(why)) {
+  } else if (const auto error = error_of_dial(why, secrets)) {
     log::remind(log::Level::kWarn, "peer_refused", {{"from", peer.host()}, {"error", *error}},
                 peer.host() + error->where);
   }
@@ -43,8 +50,8 @@ inline void log_refusal(GateVerdict why, const SocketAddress& peer) {
 
 // The dialler's owner reports the error, but cannot tell which addresses it is about.
 inline void log_refused_dial(GateVerdict why, const SocketAddress& own, const SocketAddress& peer) {
-  const auto error = error_of_dial(why);
-  if (!error || (why != GateVerdict::kOtherNetwork && why != GateVerdict::kNoDataPort)) return;
+  if (why != GateVerdict::kOtherNetwork && why != GateVerdict::kNoDataPort) return;
+  const auto error = error_of_dial(why, {});
   log::remind(log::Level::kWarn, "dial_refused",
               {{"from", own.host()}, {"to", to_string(peer.storage)}, {"error", *error}},
               peer.host());

@@ -49,7 +49,7 @@ TEST(GateHandshake, passes_when_split_at_any_byte) {
 }
 
 TEST(GateHandshake, fails_with_another_secret_or_through_a_relay) {
-  for (Talk talk : {Talk{{Side::kDialler, "", "10.0.0.1:7", {}}},
+  for (Talk talk : {Talk{{Side::kDialler, "another", "10.0.0.1:7", {}}},
                     Talk{{Side::kDialler, "secret", "10.0.0.1:8", {}}},
                     Talk{{Side::kDialler, "secret", "10.0.0.2:7", {}}}}) {
     talk.run();
@@ -67,7 +67,18 @@ TEST(GateHandshake, passes_if_each_side_accepts_what_the_other_proves) {
   EXPECT_EQ(verdict(Secrets("old", "new"), Secrets("new", "old")), kProved);
   EXPECT_EQ(verdict("old", Secrets("new", "old")), kOtherSecret);
   EXPECT_EQ(verdict(Secrets("old", "new"), "new"), kOtherSecret);
-  EXPECT_EQ(verdict(Secrets("", "new"), "new"), kOtherSecret);
+  EXPECT_EQ(verdict(Secrets("another", "new"), "new"), kOtherSecret);
+}
+
+// Release 0.5 may have no secret, and its listener names no protocol.
+TEST(GateHandshake, tells_an_old_release_from_another_secret) {
+  Talk dialled{{Side::kDialler, "", "10.0.0.1:7", {}}};
+  dialled.run();
+  EXPECT_EQ(dialled.listener.verdict(), kOldRelease);
+  EXPECT_EQ(dialled.dialler.verdict(), kOtherSecret);
+  Talk dialling;
+  feed(dialling.dialler, dialled.answered.replace(24, 2, 2, '\0'));
+  EXPECT_EQ(dialling.dialler.verdict(), kOldRelease);
 }
 
 TEST(GateHandshake, cannot_be_replayed_to_either_side) {

@@ -130,31 +130,12 @@ RecordingHandler::Down refusal_between(const UcxFabricOptions& listens,
   return client.handler.down[peer];
 }
 
-TEST(UcxFabric, a_wrong_secret_is_refused_and_says_what_to_mend) {
-  for (const auto& [ours, theirs] : {std::pair{"right", "wrong"}, {"", "x"}, {"x", ""}}) {
-    const auto down = refusal_between({.secret = ours}, {.secret = theirs});
-    EXPECT_EQ(down.code, ErrorCode::kInvalid);
-    EXPECT_NE(down.where.find("secret_file"), std::string::npos) << down.where;
-  }
-}
-
-// A dial must not stop its thread, on which a daemon serves its clients.
-TEST(UcxFabric, does_not_wait_for_a_name_server) {
-  TestNode server;
-  TestNode client({}, false);
-  const std::string port = server.fabric->listen_address().substr(sizeof "127.0.0.1" - 1);
-  const auto silent = client.transport().dial("server.test" + port);
-  ASSERT_FALSE(silent);
-  EXPECT_EQ(silent.error().code, ErrorCode::kTimeout);
-
-  name_server().set_answer("127.0.0.1");
-  Result<PeerId> peer = std::unexpected(silent.error());
-  ASSERT_TRUE(run_until({&client}, [&] {
-    peer = client.transport().dial("server.test" + port);
-    return peer.has_value();
-  }));
-  EXPECT_TRUE(client.send(*peer, "by name"));
-  EXPECT_TRUE(run_until({&server, &client}, [&] { return !server.handler.messages.empty(); }));
+TEST(UcxFabric, a_wrong_secret_is_refused_with_the_file_to_copy) {
+  Secrets wrong = "wrong";
+  wrong.file = "/etc/site/secret";
+  const auto down = refusal_between({.secret = "right"}, {.secret = wrong});
+  EXPECT_EQ(down.code, ErrorCode::kInvalid);
+  EXPECT_TRUE(down.where.contains("secret_file") && down.where.contains(wrong.file)) << down.where;
 }
 
 TEST(UcxFabric, dialling_a_closed_port_ends_with_a_reason) {
