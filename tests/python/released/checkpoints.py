@@ -4,6 +4,7 @@
 Run with PyTorch and the package of commit 643ad1ed, this script writes their objects into
 checkpoints.json. With that of e915204c it saves step 2 before step 1, into packed_checkpoints.json.
 With that of 556135a5, which has the last commits without a description, into checkpoints_0_4.json.
+With that of 0232a193, whose commits have a description and a pickle, into checkpoints_0_5.json.
 """
 import base64
 import contextlib
@@ -16,6 +17,7 @@ import objd
 FILE = pathlib.Path(__file__).with_suffix(".json")
 PACKED = FILE.with_name("packed_checkpoints.json")
 OF_0_4 = FILE.with_name("checkpoints_0_4.json")
+OF_0_5 = FILE.with_name("checkpoints_0_5.json")
 HAS_STEPS = not objd.__version__.startswith("0.2")
 
 
@@ -63,7 +65,7 @@ def main():
             view = store.get_buffer(entry.name)
             objects[entry.name] = [entry.scope, *(base64.b64encode(each).decode()
                                                   for each in (view, view.obj.metadata(1 << 20)))]
-        file = {"0.2": FILE, "0.3": PACKED, "0.4": OF_0_4}[objd.__version__[:3]]
+        file = {"0.2": FILE, "0.3": PACKED, "0.4": OF_0_4, "0.5": OF_0_5}[objd.__version__[:3]]
         file.write_text(json.dumps(objects, indent=1) + "\n")
 
 
