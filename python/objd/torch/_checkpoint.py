@@ -23,8 +23,9 @@ from objd._errors import Error
 from objd._naming import Name, StoreLike
 from objd._replicas import Replicas
 from objd.torch import _planners
+from objd.torch._commits import count_objects
 from objd.torch._packs import Packer
-from objd.torch._saves import UNNUMBERED, Save, Saves, count_objects, give_up
+from objd.torch._saves import UNNUMBERED, Save, Saves, give_up
 
 _log = logging.getLogger("objd")
 

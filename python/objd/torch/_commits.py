@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes and reads the commit of a checkpoint, which describes the save and its items.
 
-PyTorch's classes change their pickles between releases. A commit therefore ends with a description
-in Python's own types, from which a reader builds the metadata of its PyTorch. The pickle before it
-is for the packages of releases 0.3 and 0.4. See "Stored format" in docs/reference/training.md.
+PyTorch's classes change their pickles between releases. A commit is therefore a description in
+Python's own types, from which a reader builds the metadata of its PyTorch. Only this module knows
+the other stored forms. See "Stored format" in docs/reference/training.md.
 """
 import dataclasses
 import pickle
-from typing import Any
+from collections.abc import Iterable
+from typing import Any, NamedTuple
 
 import torch
 from torch.distributed.checkpoint.metadata import (
@@ -25,6 +26,12 @@ _KNOWN_TYPES = {Metadata, TensorStorageMetadata, BytesStorageMetadata}
 Fields = dict[str, Any]
 
 
+class Commit(NamedTuple):
+    save: Fields  # those that the commit has; its key and version tell the most important others
+    metadata: Any  # PyTorch's; a place is a key, an offset, and a size or None for all the object
+    awaits_record: bool = True  # whether its writer goes on to enter it into the name's record
+
+
 def to_value(save: Fields, metadata: Any) -> tuple[object, ...]:
     items = metadata.state_dict_metadata
     if not {type(metadata), *map(type, items.values())} <= _KNOWN_TYPES:
@@ -36,22 +43,38 @@ def to_value(save: Fields, metadata: Any) -> tuple[object, ...]:
                     place) for index, place in metadata.storage_data.items()],
         "planner_data": metadata.planner_data,
         "version": getattr(metadata, "version", None)}
-    return save, metadata, pickle.PickleBuffer(_MAGIC + pickle.dumps(description, 5))
+    return (pickle.PickleBuffer(_MAGIC + pickle.dumps(description, 5)),)
 
 
-def read(store: Store, key: str | Id, timeout: float | None) -> tuple[Fields | None, Any]:
-    """Returns the save and PyTorch's metadata. Release 0.2 has stored no save."""
+def read(store: Store, key: str | Id, timeout: float | None) -> Commit:
     last = _encoding.last_buffer(store._pin(key, timeout, True))
     if not last.startswith(_MAGIC):
         value = store.get(key, timeout, if_exists=True)
-        return (value[0], value[1]) if isinstance(value, tuple) else (None, value)
+        return Commit(value[0], value[1]) if isinstance(value, tuple) else _from_bare(value)
     description = pickle.loads(last[len(_MAGIC):])
     metadata = Metadata(
         {name: _build(item) for name, item in description["items"].items()},
         description["planner_data"],
         {MetadataIndex(*index): place for *index, place in description["places"]})
     metadata.version = description["version"]
-    return description["save"], metadata
+    return Commit(description["save"], metadata)
+
+
+def count_objects(keys: Iterable[str]) -> list[int]:
+    """Returns for each rank the number of its objects among these keys of shards."""
+    counts: list[int] = []
+    for key in set(keys):
+        rank = int(key.rsplit("/", 2)[1])
+        counts += [0] * (rank + 1 - len(counts))
+        counts[rank] += 1
+    return counts
+
+
+def _from_bare(metadata: Any) -> Commit:
+    """Release 0.2 has stored the metadata alone, each shard as an object, and no record."""
+    keys = metadata.storage_data
+    metadata.storage_data = {index: (key, 0, None) for index, key in keys.items()}
+    return Commit({"objects": count_objects(keys.values())}, metadata, awaits_record=False)
 
 
 def _describe(item: Any) -> Fields | None:

@@ -5,7 +5,7 @@ A save has a scope of its own, which owns its shards and then its *commit*. The 
 lasting only after the commit, so objd itself frees what a failed save leaves. The save then enters
 the name's *record* by a compare-and-set. The record has a second copy, so it tells of a checkpoint
 that has gone with its node. A commit that is not in the record counts too: its writer has died
-just then, or is of release 0.2.
+just then, or has kept no record.
 
 A checkpoint beyond `keep` is *retired*: it leaves the record's list, and its scope is then ended. A
 reader is a member of the scope while it loads. Such a scope only stops being lasting, so objd frees
@@ -261,7 +261,7 @@ class Saves:
 
     def metadata(self, save: Save) -> Any:
         with self.reading(save):
-            return _commits.read(self.store, self._commit_key(save), self.timeout)[1]
+            return _commits.read(self.store, self._commit_key(save), self.timeout).metadata
 
     @contextlib.contextmanager
     def reading(self, save: Save) -> Iterator[None]:
@@ -366,16 +366,13 @@ class Saves:
                     "upgrade it, or use another name", self.record_key())
 
     def _add_commit(self, view: _View, entry: Entry, save: Save) -> None:
-        fields = metadata = None
         with contextlib.suppress(NotFoundError):
-            fields, metadata = _commits.read(self.store, entry.id, self.timeout)
-        if fields is not None:
-            if view.version and entry.copies < entry.replicas:
-                return  # its put may still fail
-            save = Save(**fields)
-            view.unfinished.append(save)
-        elif metadata is not None:  # release 0.2 has stored the metadata alone
-            save = dataclasses.replace(save, objects=count_objects(metadata.storage_data.values()))
+            commit = _commits.read(self.store, entry.id, self.timeout)
+            save = dataclasses.replace(save, **commit.save)
+            if commit.awaits_record:
+                if view.version and entry.copies < entry.replicas:
+                    return  # its put may still fail
+                view.unfinished.append(save)
         view.add(save)
 
     def _is_record_lost(self) -> bool:
@@ -497,13 +494,3 @@ def give_up(store: Store, save: Save) -> None:
     """Frees what all ranks have written. REQUIRES: the save has no commit."""
     with contextlib.suppress(Error):
         store._end_scope(save.scope)
-
-
-def count_objects(keys: Iterable[str]) -> list[int]:
-    """Returns for each rank the number of its objects among these keys of shards."""
-    counts: list[int] = []
-    for key in set(keys):
-        rank = int(key.rsplit("/", 2)[1])
-        counts += [0] * (rank + 1 - len(counts))
-        counts[rank] += 1
-    return counts

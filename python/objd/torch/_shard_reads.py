@@ -52,9 +52,7 @@ class _Part(NamedTuple):
 
 def _locate(metadata: Any, item: Any) -> _Part:
     index = item.storage_index
-    place = metadata.storage_data[index]
-    # Release 0.2 has stored each shard as an object.
-    key, offset, size = (place, 0, None) if isinstance(place, str) else place
+    key, offset, size = metadata.storage_data[index]
     if item.type == LoadItemType.BYTE_IO:
         return _Part(item, key, offset, size)
     stored = metadata.state_dict_metadata[index.fqn]

@@ -57,8 +57,7 @@ def of_checkpoint(metadata: Any) -> dict[str, Stored]:
         tensors[name] = stored = Stored(tuple(each.size), each.properties.dtype, [])
         for chunk in each.chunks:
             if size := math.prod(chunk.sizes) * stored.dtype.itemsize:
-                place = metadata.storage_data[MetadataIndex(name, chunk.offsets)]
-                key, offset = (place, 0) if isinstance(place, str) else place[:2]  # a str in 0.2
+                key, offset, _ = metadata.storage_data[MetadataIndex(name, chunk.offsets)]
                 box = tuple(slice(at, at + count) for at, count in zip(chunk.offsets, chunk.sizes))
                 stored.shards.append(Shard(box, [Span(key, offset, size)]))
     return tensors

@@ -383,8 +383,9 @@ def test_the_checkpoints_of_release_0_3_load_in_their_stored_order(nodes):
     assert [each.step for each in CheckpointReader(nodes[0], "run").checkpoints()] == [None, 2, 1]
 
 
-def test_the_checkpoints_of_release_0_4_load(nodes):
-    released.load(nodes[0], released.OF_0_4)
+@pytest.mark.parametrize("file", [released.OF_0_4, released.OF_0_5], ids=["0.4", "0.5"])
+def test_the_checkpoints_of_later_releases_load(nodes, file):
+    released.load(nodes[0], file)
     for back, store in itertools.product((0, 1), nodes):
         assert_is_released(store, 1 + back, back=back)
 
@@ -596,15 +597,13 @@ def test_exports_need_little_memory(tmp_path):
     assert blocks > 16 and mebibytes < 80 and os.path.getsize(tmp_path / "file") > 192 * MIB
 
 
-def test_a_commit_has_the_same_metadata_for_this_release_and_for_release_0_4(node):
-    """That release gets the commit as a value, and takes its first two parts."""
+def test_a_commit_has_the_metadata_and_no_pickle_of_it(node):
     for more in {}, {"nested": [{str(number): torch.ones(2, 3).t()} for number in range(100)]}:
-        save(node, 1, more=more, keep=1)
-        fields, pickled, *_ = node.get(node.list("run/commits/")[-1].name)
-        assert objd.torch._saves.Save(**fields).size > 0
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(dcp.metadata.TensorProperties, "__setstate__", None)
-            assert CheckpointReader(node, "run").read_metadata() == pickled
+            patch.setattr(dcp.metadata.TensorProperties, "__getstate__", None)
+            saved = dcp.save({"w": torch.ones(3), **more}, no_dist=True,
+                             storage_writer=CheckpointWriter(node, "run", keep=1))
+        assert CheckpointReader(node, "run").read_metadata() == saved
 
 
 class OwnMetadata(dcp.Metadata):
