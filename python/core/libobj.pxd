@@ -23,7 +23,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_IF_VERSION
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
-        OBJ_CLUSTER, OBJ_LIST_LOST, OBJ_LIST_WITH_MISSING
+        OBJ_CLUSTER, OBJ_LIST_WITH_MISSING
         OBJ_ALL_NAMES
         OBJ_STATE_PREFIX
         OBJ_GET_IF_EXISTS
@@ -99,7 +99,6 @@ cdef extern from "obj/obj.h" nogil:
 
     struct obj_cursor:
         uint32_t done
-        uint32_t ordered
         char after[1025]
     struct obj_loss:
         obj_id id

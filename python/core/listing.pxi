@@ -65,21 +65,17 @@ cdef class Pages:
         return self.cursor.done != 0
 
     @property
-    def ordered(self):
-        return self.cursor.ordered != 0
-
-    @property
     def gaps(self):
         return obj_list_gaps(&self.cursor)
 
-    def list_next(self, bint cluster, limit=None, bint lost=False, bint with_missing=False):
+    def list_next(self, bint cluster, limit=None, bint with_missing=False):
         """Returns the next page, which has at most `limit` entries and may be empty."""
         cdef size_t capacity = PAGE_ENTRIES if limit is None or limit > PAGE_ENTRIES else limit
         cdef bytearray page = bytearray(capacity * sizeof(obj_item))
         cdef obj_item* items = <obj_item*><char*>page
         cdef const char* prefix = NULL
         cdef const char* delimiter = NULL
-        cdef uint32_t flags = (OBJ_CLUSTER if cluster else 0) | (OBJ_LIST_LOST if lost else 0)
+        cdef uint32_t flags = OBJ_CLUSTER if cluster else 0
         cdef size_t index, count = 0
         cdef int status
         if with_missing:

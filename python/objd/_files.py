@@ -296,11 +296,9 @@ class Files:
         return True
 
     def remove_all(self, prefix: str) -> int:
-        entries, gaps = self.folders.survey(prefix)
+        entries, _ = self.folders.survey(prefix)
         gone = [each for each in entries if is_gone(each)]
         singly = [str(each.name) for each in entries if has_parts(each) and not is_gone(each)]
-        if Gap.OLD in gaps:
-            singly += [str(each.name) for each in gone]
         count = sum(map(self.remove, singly))
         if any(map(is_mark, entries)):  # they go last, or what is left would look whole
             done = set(singly)

@@ -10,8 +10,8 @@ import time
 from objd._calls._batches import Deadline
 from objd._core import Id, gap_text
 from objd._errors import Error, LostError, NotFoundError, UnavailableError
-from objd._reads._listing import Entry, Gap, Listing, with_lost
-from objd._reports import gaps_of_listings, unwatched_losses
+from objd._reads._listing import Entry, Gap, Listing
+from objd._reports import unwatched_losses
 from objd._store import Store
 
 _MARK = ".objd-put-"
@@ -41,19 +41,8 @@ class Folders:
     def survey(self, prefix: str, delimiter: str | None = None,
                limit: int | None = None) -> tuple[list[Entry], Gap]:
         """Lists at once, with the marks and with the files that are missing or lost."""
-        def take() -> tuple[list[Entry], Gap]:
-            listing = Listing(self.store, prefix, True, None, delimiter, with_missing=True)
-            return listing.take(limit), listing.gaps
-
-        found, gaps = take()
-        if Gap.OLD not in gaps or (limit and found):
-            return found, gaps
-        # A node may return during the listing, or fall silent.
-        before, (found, _), after = (gaps_of_listings(self.store), take(),
-                                     gaps_of_listings(self.store))
-        if before.missing or after.missing:
-            return found, gaps | Gap.MISSING
-        return with_lost(found, self.store, prefix, delimiter) if after.lost else found, gaps
+        listing = Listing(self.store, prefix, True, None, delimiter, with_missing=True)
+        return listing.take(limit), listing.gaps
 
     def entries(self, prefix: str, delimiter: str | None = None) -> list[Entry]:
         """Unlike Store.list(), it waits for a silent node, and includes lost files."""
@@ -80,7 +69,7 @@ class Folders:
             found, gaps = self.survey(prefix, delimiter)
             if self.partial:
                 return [each for each in found if not is_gone(each)]
-            gaps &= ~(Gap.UNFLUSHED | Gap.OLD)
+            gaps &= ~Gap.UNFLUSHED
             if any(each.state == "missing" and not is_mark(each) for each in found):
                 gaps |= Gap.MISSING
             if not gaps:

@@ -3,7 +3,7 @@
 import contextlib
 import json
 import logging
-from typing import Any, NamedTuple
+from typing import Any
 
 from objd._core import Client, read_report
 from objd._errors import Error, UnavailableError
@@ -55,28 +55,6 @@ def has_silent_nodes(client: Client) -> bool:
     """A restarted directory lists only the nodes that it has heard, but knows its members."""
     return bool(_report(client, _NODE)["cluster"]["nodes_absent"]) or any(
         each["status"] != "alive" for each in _report(client, _NODES)["nodes"])
-
-
-class Gaps(NamedTuple):
-    """Which kept objects the listings of the cluster may lack."""
-
-    missing: bool = False  # their node is silent, and not yet lost
-    lost: bool = False
-
-
-def gaps_of_listings(client: Client) -> Gaps:
-    """For a daemon or directory before release 0.5, whose listings do not tell their gaps.
-
-    The leader's counts arrive late, so they are valid only if it knew of all dead nodes.
-    """
-    if not (cluster := _report(client, _NODE).get("cluster")):
-        return Gaps()
-    try:
-        alive = sum(each["status"] == "alive" for each in _report(client, _NODES)["nodes"])
-    except UnavailableError:
-        return Gaps(missing=True)
-    is_stale = alive < (cluster.get("leader_figures") or {}).get("nodes_alive", 0)
-    return Gaps(bool(is_stale or cluster.get("missing_objects")), bool(cluster.get("lost_objects")))
 
 
 def unwatched_losses(client: Client) -> str:

@@ -19,7 +19,6 @@ class Gap(enum.IntFlag):
     UNFLUSHED = 4
     AWAY = 8
     CRASH = 16
-    OLD = 32
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -80,36 +79,26 @@ class Listing:
         while not self._pages.done and len(found) != limit:
             left = None if limit is None else limit - len(found)
             found.update((entry.id, entry) for entry in self._page(left))
-            if not self._pages.ordered:  # an older objd: the first names may be on any page
-                found.update((entry.id, entry) for entry in self._rest())
         return sorted(found.values(), key=_position)[:limit]
 
     def entries(self) -> Iterator[Entry]:
         while not self._pages.done:
-            yield from self._sorted_page()
+            yield from self._page()
 
     async def async_entries(self) -> AsyncIterator[Entry]:
         import asyncio  # slow to import, but the caller has already imported it
 
         while not self._pages.done:
-            for entry in await asyncio.to_thread(self._sorted_page):
+            for entry in await asyncio.to_thread(self._page):
                 yield entry
 
     def _page(self, limit: int | None = None) -> list[Entry]:
         page = self._pages.list_next(self._cluster, limit, with_missing=self._with_missing)
-        if self._pages.gaps & ~Gap.OLD and not (self._with_missing or self._has_warned):
+        if self._pages.gaps and not (self._with_missing or self._has_warned):
             self._has_warned = True
             _log.warning("the list of %r may be incomplete: %s", self._prefix or "",
                          gap_text(self._pages.gaps))
         return [Entry(*fields) for fields in page]
-
-    def _rest(self) -> Iterator[Entry]:
-        while not self._pages.done:
-            yield from self._page()
-
-    def _sorted_page(self) -> list[Entry]:
-        page = self._page()
-        return page if self._pages.ordered else sorted([*page, *self._rest()], key=_position)
 
 
 def _position(entry: Entry) -> tuple[bool, bytes]:
@@ -117,21 +106,6 @@ def _position(entry: Entry) -> tuple[bool, bytes]:
     if entry.name is None:
         return True, bytes(entry.id)
     return False, entry.name.encode("utf-8", "surrogateescape")
-
-
-def with_lost(entries: list[Entry], client: Client, prefix: str,
-              delimiter: str | None) -> list[Entry]:
-    """Adds the lost objects to a listing with Gap.OLD. Their state is "lost"."""
-    found = {entry.name: entry for entry in entries}
-    pages = Pages(client, prefix, None)
-    while not pages.done:
-        for fields in pages.list_next(True, lost=True):
-            entry = Entry(*fields)
-            if delimiter and (end := str(entry.name).find(delimiter, len(prefix))) >= 0:
-                entry = dataclasses.replace(entry, name=str(entry.name)[:end] + delimiter,
-                                            state="prefix", is_prefix=True)
-            found.setdefault(entry.name, entry)
-    return sorted(found.values(), key=_position)
 
 
 def pages_to_delete(client: Client, prefix: str, force: bool) -> Pages:

@@ -75,8 +75,8 @@ class ValueRead:
         """Reads into the array if a put of it, or of bytes, would have the same metadata."""
         if not found.exists or found.place == "local memory" or found.size != self._target.nbytes:
             return []
-        # The object may be replaced or deleted meanwhile, and an older daemon reads no metadata.
-        with contextlib.suppress(_errors.ExistsError, _errors.NotFoundError, _errors.RefusedError):
+        # The object may be replaced or deleted meanwhile.
+        with contextlib.suppress(_errors.ExistsError, _errors.NotFoundError):
             [metadata] = yield from self._metadata(found)
             read_only = self._target.view()
             read_only.flags.writeable = False

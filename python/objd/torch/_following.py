@@ -15,8 +15,7 @@ from collections.abc import Callable
 
 from objd._calls._batches import Deadline
 from objd._errors import (
-    DamagedError, LostError, NotFoundError, NotFoundInTimeError, RefusedError, TimedOutError,
-    UnavailableError)
+    DamagedError, LostError, NotFoundError, NotFoundInTimeError, TimedOutError, UnavailableError)
 from objd.torch._saves import Save, Saves
 
 # What a checkpoint raises if it has gone, or cannot be read now.
@@ -108,6 +107,6 @@ class Wait:
         seconds = min(left, _RETRY_SECONDS) if self._cause else left
         try:
             self._saves.store.get_newer(self._saves.record_key(), after, seconds)
-        except (RefusedError, *UNREADABLE):
-            # Nothing announces the next record after a loss, or with an objd before 0.4.
+        except UNREADABLE:
+            # Nothing announces the next record after a loss.
             time.sleep(min(_POLL_SECONDS, self._deadline.left()))
