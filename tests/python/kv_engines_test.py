@@ -10,7 +10,8 @@ import pytest
 
 import support
 from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS
-from objd.kv import LMCacheConnector, PrefixCache
+from objd.kv import PrefixCache
+from objd.kv._lmcache import NativeClient, open_cache
 from support import DEADLINE, MIB, wait_until
 
 
@@ -80,7 +81,7 @@ def completions(connector, *ids):
 
 @pytest.fixture
 def connector(store):
-    made = LMCacheConnector(socket=store.socket, **TIMEOUTS)
+    made = NativeClient(open_cache(socket=store.socket, **TIMEOUTS))
     yield made
     made.close()
 
@@ -105,4 +106,4 @@ def test_the_connector_keeps_its_names_and_is_ok_only_without_a_miss(store, conn
 
 def test_the_connector_names_objd_and_the_remedy_for_a_wrong_option():
     with pytest.raises(TypeError, match="objd.*time_out.*adapter_params"):
-        LMCacheConnector(time_out=1)
+        open_cache(time_out=1)

@@ -240,7 +240,7 @@ def test_the_code_of_the_guide_runs_and_the_reference_is_whole():
     assert "PrefixCache" in code
     subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
     reference = (docs / "reference/serving.md").read_text()
-    names = objd.kv.__all__ + dir(PrefixCache) + dir(objd.kv.LMCacheConnector)
+    names = objd.kv.__all__ + dir(PrefixCache)
     assert [name for name in names if name[0] != "_" and name not in reference] == []
 
 

@@ -99,7 +99,7 @@ def entries_of(calls, page):
 @pytest.mark.parametrize("page, module", [("python.md", objd), ("serving.md", objd.kv)])
 def test_each_public_name_has_an_entry(calls, page, module):
     entries = entries_of(calls, page)
-    for name in set(module.__all__) - {"Key", "LMCacheConnector"}:  # an alias, and LMCache's calls
+    for name in set(module.__all__) - {"Key"}:  # an alias
         if name.endswith("Error"):
             continue
         kind, entry = getattr(module, name), entries[f"{module.__name__}.{name}"]

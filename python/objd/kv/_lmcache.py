@@ -2,7 +2,6 @@
 """The native client of LMCache's L2 adapters. It has no base class, and imports no LMCache."""
 import functools
 import itertools
-import logging
 import os
 import threading
 from collections.abc import Callable, Sequence
@@ -13,8 +12,6 @@ from objd.kv._prefix_cache import Hits, PrefixCache
 
 # The id, whether all went well, why not, and a result for each key.
 Completion = tuple[int, bool, str, list[bool]]
-
-_log = logging.getLogger("objd")
 
 
 def open_cache(namespace: str = "lmcache", **options: Any) -> PrefixCache:
@@ -96,16 +93,3 @@ class NativeClient:
             self._completions.append((number, not misses, error, results))
             if len(self._completions) == 1 and self._pipe:
                 os.write(self._pipe[1], b"+")
-
-
-class LMCacheConnector(NativeClient):
-    """The class for the adapter type `native_plugin`, which passes only names and bytes.
-
-    LMCache passes its `adapter_params`, which are the arguments of PrefixCache.
-    """
-
-    def __init__(self, namespace: str = "lmcache", **options: Any) -> None:
-        super().__init__(open_cache(namespace, **options))
-        _log.warning('with LMCache\'s "native_plugin", objd cannot tell dtypes apart, and may '
-                     'evict the prefixes that are used most. Set "type": "plugin" and '
-                     '"class_name": "LMCacheAdapter"')

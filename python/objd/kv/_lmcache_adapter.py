@@ -16,8 +16,7 @@ try:
     from lmcache.v1.distributed.l2_adapters import native_connector_l2_adapter
 except ImportError as error:
     raise ImportError(f"objd's LMCacheAdapter does not fit the installed LMCache ({error}). "
-                      'Install the release that objd\'s guide names, or set "type": '
-                      '"native_plugin" and "class_name": "LMCacheConnector"') from error
+                      "Install the release that objd's guide names") from error
 
 _UNKNOWN = "unknown"  # no chunk is stored with this layout, since a store knows its own
 

@@ -1,29 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """The storage backend for SGLang's hierarchical cache."""
 import collections
-import contextlib
-import importlib
 import itertools
 import logging
 import time
-import types
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from sglang.srt.mem_cache import hicache_storage
 
 from objd import _naming
+from objd.kv import _sglang_release as release
 from objd.kv._prefix_cache import PrefixCache, leading_hits
 from objd.kv._sglang_names import KV, Names
 from objd.kv._sglang_pools import Pages, try_pool
 from objd.kv._sglang_prefixes import usable_lengths
-from objd.kv._sglang_release import Release, refusal
+from objd.kv._sglang_release import refusal
 from objd.kv._sglang_weights import Weights
 from objd.kv._transfers import InPlace
 
 _CACHE_OPTIONS = ("store", "socket", "timeout", "lookup_timeout")
 _OPTIONS = (*_CACHE_OPTIONS, "namespace", "weights")
-_METRICS_MODULES = ("sglang.srt.observability.metrics_collector", "sglang.srt.metrics.collector")
 _READ, _WRITE = "prefetch", "backup"  # as SGLang's metrics call them
 _SAMPLES_MAX = 4096  # SGLang collects them only if its metrics are on
 
@@ -43,12 +40,12 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
     rank_keyed_mha_drafts = True  # each tensor rank of an MLA model then writes its draft's heads
 
     def __init__(self, storage_config: Any, _: object = None) -> None:
+        release.check()
         extra = storage_config.extra_config or {}
         if typo := _naming.misspelling(extra, _OPTIONS):
             raise refusal(f"it has {typo}. Correct the extra configuration")
-        self._release = Release()
-        self._weights = Weights(self._release, extra.get("weights"))
-        self._names = Names(self._release, storage_config, self._weights, extra.get("namespace"))
+        self._weights = Weights(extra.get("weights"))
+        self._names = Names(storage_config, self._weights, extra.get("namespace"))
         self._passes_flat_pages = not extra.get("interface_v1")
         # The pages and the GiB/s of each batch.
         self._samples = {kind: collections.deque[tuple[int, float]](maxlen=_SAMPLES_MAX)
@@ -69,11 +66,11 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
     def register_mem_host_pool_v2(self, host_pool: Any, host_pool_name: str) -> None:
         name = getattr(host_pool_name, "value", host_pool_name)  # it may be a member of PoolName
         is_flat = name == KV and self._passes_flat_pages
-        self._pages[name], shape = try_pool(self._release, name, host_pool, is_flat)
+        self._pages[name], shape = try_pool(name, host_pool, is_flat)
         self._prefixes[name] = self._names.prefix(name, host_pool, [shape, is_flat])
         # A frozen daemon keeps a read into registered memory from ending, and under this policy a
         # request waits for that end.
-        if self._release.option("memory", "hicache_storage_prefetch_policy") == "wait_complete":
+        if release.option("memory", "hicache_storage_prefetch_policy") == "wait_complete":
             return
         allocator = getattr(host_pool, "allocator", None)  # it has files with "allocator": "shm"
         for file, memory in zip(getattr(allocator, "fds", ()), getattr(allocator, "mms", ())):
@@ -107,8 +104,6 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
             common.intersection_update(lengths)
             longest[each.name] = min(max(lengths, default=0), longest.get(each.name, count))
         length = max(common, default=0)
-        if not self._release.is_strict:  # there, the pools' numbers also stand for loaded pages
-            longest = dict.fromkeys(longest, length)
         result = hicache_storage.PoolTransferResult(
             length, {name: pages for name, pages in longest.items() if pages})
         result.restorable_prefix_pages = sorted(common)
@@ -147,11 +142,7 @@ class SGLangStorage(hicache_storage.HiCacheStorage):
 
     def get_stats(self) -> Any:
         """Returns SGLang's StorageMetrics of the batches since the last call, and the totals."""
-        stats: Any = types.SimpleNamespace()
-        for module in _METRICS_MODULES:
-            with contextlib.suppress(ImportError, AttributeError):
-                stats = importlib.import_module(module).StorageMetrics()
-                break
+        stats = release.find("observability.metrics_collector", "StorageMetrics")()
         for kind, samples in self._samples.items():
             taken = [samples.popleft() for _ in range(len(samples))]
             setattr(stats, f"{kind}_pgs", [pages for pages, _ in taken])

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """When and how this process of SGLang has got its weights. SGLang tells no storage backend."""
 import functools
-import importlib
 import inspect
 import math
 import time
 from collections.abc import Callable
 from typing import Any
 
-_UPDATER = "sglang.srt.model_executor.model_runner_components.weight_updater"
+from objd.kv import _sglang_release as release
+
+_UPDATER = "model_executor.model_runner_components.weight_updater"
 _FROM_FILES = "update_weights_from_disk"
 # The other updates run in a session, in which a transport may also write to the parameters itself.
 _FROM_MEMORY = "update_weights_from_ipc", "begin_weight_update", "end_weight_update"
@@ -50,15 +51,10 @@ class Loads:
 
 @functools.cache
 def of_process() -> Loads:
-    """The first call begins to watch. A release before 1.0 may lack what it watches."""
-    loads = Loads()
-    try:
-        updater = importlib.import_module(_UPDATER).WeightUpdater
-    except (ImportError, AttributeError):
-        return loads
+    """The first call begins to watch."""
+    loads, updater = Loads(), release.find(_UPDATER, "WeightUpdater")
     for name in _FROM_FILES, *_FROM_MEMORY:
-        if hasattr(updater, name):
-            setattr(updater, name, loads.watch(getattr(updater, name)))
+        setattr(updater, name, loads.watch(release.read(updater, name)))
     return loads
 
 

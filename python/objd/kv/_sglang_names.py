@@ -5,7 +5,7 @@ import json
 import os
 from typing import Any
 
-from objd.kv._sglang_release import Release
+from objd.kv import _sglang_release as release
 from objd.kv._sglang_weights import Weights
 
 KV = "kv"  # SGLang's name of the pool that every model has
@@ -28,13 +28,12 @@ def _plain(value: Any) -> object:
 class Names:
     """Two pages get the same name only if their bytes mean the same."""
 
-    def __init__(self, release: Release, config: Any, weights: Weights, namespace: object) -> None:
-        self._release, self._weights = release, weights
+    def __init__(self, config: Any, weights: Weights, namespace: object) -> None:
+        self._weights = weights
         # SGLang has appended the format of the first pool, and the kind of FP8.
         model = weights.without_path(release.read(config, "model_name") or "")
         self.namespace = f"sglang:{namespace}:{model}" if namespace else f"sglang:{model}"
-        self._is_replicated = release.read(
-            config, "is_rank_replicated" if release.is_strict else "is_mla_model")
+        self._is_replicated = release.read(config, "is_rank_replicated")
         self._tensor_rank, pipeline, context = (
             f"{short}{release.read(config, f'{kind}_rank') or 0}"
             f"of{release.read(config, f'{kind}_size') or 1}"
@@ -51,7 +50,7 @@ class Names:
         REQUIRES: the pool "kv" comes first.
         """
         if name == KV:
-            self._layers = [self._release.read(pool, each) for each in ("start_layer", "end_layer")]
+            self._layers = [release.read(pool, each) for each in ("start_layer", "end_layer")]
         traits = [self._traits, self._layers, shape, self._traits_of(pool),
                   self._weights.draft_traits if self._has_draft(name, pool) else None]
         digest = hashlib.sha256(json.dumps(traits, default=_plain).encode()).hexdigest()[:32]
@@ -61,11 +60,9 @@ class Names:
     def _traits_of(self, pool: Any) -> list[Any]:
         paths = list(_TRAITS)
         for kind, own in _TRAITS_BY_CLASS.items():
-            if not self._release.is_strict or isinstance(pool, self._release.find(*kind)):
+            if isinstance(pool, release.find(*kind)):
                 paths += own
-        if not self._release.is_strict:
-            paths.append("device_pool.dtype")  # there, nothing else tells the kinds of FP8 apart
-        return [type(pool).__name__, *(self._release.read(pool, path) for path in paths)]
+        return [type(pool).__name__, *(release.read(pool, path) for path in paths)]
 
     def _has_draft(self, name: str, pool: Any) -> bool:
         """A draft has pools of its own, or further layers in those of its target."""
@@ -76,5 +73,4 @@ class Names:
         """This is the rule of SGLang's should_backup(). Only the first rank writes the rest."""
         if not self._is_replicated or name == "mamba":
             return True
-        return (self._release.is_strict and name in ("draft", "draft_swa")
-                and isinstance(pool, self._release.find(*_MHA)))
+        return name in ("draft", "draft_swa") and isinstance(pool, release.find(*_MHA))

@@ -11,7 +11,8 @@ from typing import Any
 import torch
 
 from objd._core import Borrowed
-from objd.kv._sglang_release import Release, refusal
+from objd.kv import _sglang_release as release
+from objd.kv._sglang_release import refusal
 
 _log = logging.getLogger("objd")
 
@@ -105,11 +106,11 @@ class FlatPages:
 Pages = AddressedPages | FlatPages
 
 
-def try_pool(release: Release, name: str, pool: Any, needs_flat: bool) -> tuple[Pages, object]:
+def try_pool(name: str, pool: Any, needs_flat: bool) -> tuple[Pages, object]:
     """Returns the fastest way that works for the pool, and the shape of its stored pages.
 
     With `needs_flat`, SGLang itself will ask the pool for flat pages. Raises ValueError if no way
-    works, except in a release before 1.0, whose calls then miss.
+    works.
     """
     ways: list[Pages] = [FlatPages(pool)] if needs_flat else [AddressedPages(pool), FlatPages(pool)]
     # Such a pool has no page until SGLang allocates one, and then serves both ways.
@@ -121,8 +122,6 @@ def try_pool(release: Release, name: str, pool: Any, needs_flat: bool) -> tuple[
             return way, way.measure()
         except Exception as error:
             failures.append(f"{type(error).__name__}: {error}")
-    if not release.is_strict:
-        return AddressedPages(pool), "flat" if needs_flat else "parts"
     remedy = ('Add "interface_v1": 1 to the extra configuration' if needs_flat else
               "Try --hicache-mem-layout page_first, or serve this model without a storage backend")
     raise refusal(f"its pool {name!r}, a {type(pool).__name__} in the layout {pool.layout}, gives "

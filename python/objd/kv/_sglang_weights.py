@@ -5,8 +5,9 @@ import os
 from typing import Any
 
 from objd.kv import _sglang_loads
+from objd.kv import _sglang_release as release
 from objd.kv._model_files import ModelFiles
-from objd.kv._sglang_release import Release, refusal
+from objd.kv._sglang_release import refusal
 
 # With equal files, these options change the keys and values that a model computes or stores.
 _MODEL_OPTIONS = ("revision", "quantization", "dtype", "json_model_override_args", "modelopt_quant",
@@ -28,10 +29,10 @@ class Weights:
     `alias` is the user's name for the files, and takes the place of their path and content.
     """
 
-    def __init__(self, release: Release, alias: object) -> None:
+    def __init__(self, alias: object) -> None:
         if alias is not None and not (isinstance(alias, str) and alias):
             raise refusal(f'"weights" is {alias!r}. Pass a string that names the weights')
-        self._release, self._alias = release, alias
+        self._alias = alias
         self._path = release.option("model", "model_path")
         self._quantization = release.option("model", "quantization")
         self._edition = self._read_edition()
@@ -58,7 +59,7 @@ class Weights:
 
     def without_path(self, model_name: str) -> str:
         """Puts the alias into a model's name that begins with the path, as it does by default."""
-        is_default = self._release.option("serving", "served_model_name") in (self._path, None)
+        is_default = release.option("serving", "served_model_name") in (self._path, None)
         if self._alias and is_default and self._path and model_name.startswith(self._path):
             return f"{self._alias}{model_name.removeprefix(self._path)}"
         return model_name
@@ -80,7 +81,7 @@ class Weights:
         if not path:
             return None
         try:
-            files = ModelFiles(path, revision, self._release.option("model", "download_dir"))
+            files = ModelFiles(path, revision, release.option("model", "download_dir"))
             digest = files.digest()
             changed_at = ModelFiles(path).changed_at()  # also while the digest has read them
         except OSError as error:
@@ -93,14 +94,13 @@ class Weights:
 
     def _adapters(self) -> list[str]:
         """Returns the paths of --lora-paths. An adapter that a request loads has random keys."""
-        given = self._release.option("lora", "lora_paths") or ()
+        given = release.option("lora", "lora_paths") or ()
         return sorted(each.split("=", 1)[-1] if isinstance(each, str) else each.lora_path
                       for each in (given.values() if isinstance(given, dict) else given))
 
     def _read_edition(self) -> list[Any]:
-        option = self._release.option
-        return [option("model", "model_path"), option("model", "revision"),
-                option("serving", "weight_version")]
+        return [release.option("model", "model_path"), release.option("model", "revision"),
+                release.option("serving", "weight_version")]
 
     def _is_updated(self) -> bool:
         """Notices what a comparison cannot. SGLang copies its log for us, so that comes last.
@@ -108,16 +108,13 @@ class Weights:
         A reload from the same folder leaves an equal path in another string. The quantization also
         differs while a draft runs, and only a lasting change is in the log.
         """
-        option = self._release.option
         if self._loads.count != self._load_count:
             return True
-        return ((option("model", "model_path") is not self._path
-                 or option("model", "quantization") != self._quantization)
+        return ((release.option("model", "model_path") is not self._path
+                 or release.option("model", "quantization") != self._quantization)
                 and self._count_updates() != self._updates)
 
     def _count_updates(self) -> int:
-        if not self._release.is_strict:
-            return 0
-        context = self._release.find("runtime_context", "get_context")()
+        context = release.find("runtime_context", "get_context")()
         return sum("model_path" in fields or "quantization" in fields
-                   for _, fields in self._release.read(context, "overrides_log")())
+                   for _, fields in release.read(context, "overrides_log")())

@@ -18,7 +18,6 @@ from cache_guide import (  # noqa: F401
 from cache_servers import LMCacheServer, write_llama
 
 CHUNK = 256 << 10
-NATIVE = {"type": "native_plugin", "class_name": "LMCacheConnector"}
 
 
 def content(key):
@@ -99,14 +98,13 @@ def test_chunks_of_one_size_and_another_layout_miss(nodes, start, other):  # noq
     assert start(nodes[1]).load(keys) == 4 and start(nodes[1]).load(keys, other) == 0
 
 
-@pytest.mark.parametrize("kind", [{}, NATIVE], ids=["plugin", "native_plugin"])
-def test_new_files_under_an_old_path_miss(nodes, start, tmp_path, kind, caplog):  # noqa: F811
-    keys, writer = new_keys(model=write_llama(tmp_path, 1)), start(nodes[0], **kind)
+def test_new_files_under_an_old_path_miss(nodes, start, tmp_path, caplog):  # noqa: F811
+    keys, writer = new_keys(model=write_llama(tmp_path, 1)), start(nodes[0])
     writer.store(keys, nodes[1])
     write_llama(tmp_path, 2)
-    assert start(nodes[1], **kind).load(keys) == 0
+    assert start(nodes[1]).load(keys) == 0
     write_llama(tmp_path, 1)
-    assert (reader := start(nodes[1], **kind)).load(keys[:2]) == 2
+    assert (reader := start(nodes[1])).load(keys[:2]) == 2
     write_llama(tmp_path, 2)  # the reader's engine may now start again
     support.wait_until(lambda: not reader.load(new_keys(1, str(tmp_path)))
                        and "files have changed" in caplog.text)
@@ -162,10 +160,9 @@ def test_a_frozen_or_dead_daemon_is_a_miss_and_is_reported(small_nodes, start): 
     assert reader.it.report_status()["is_healthy"]
 
 
-def test_the_type_native_plugin_works_and_warns(nodes, start, caplog):  # noqa: F811
-    start(nodes[0], **NATIVE).store(keys := new_keys(), nodes[1])
-    assert [each.levelname for each in caplog.records if each.name == "objd"] == ["WARNING"]
-    assert start(nodes[1], **NATIVE).load(keys) == 4
+def test_a_configuration_with_lmcacheconnector_names_the_adapter(nodes, start):  # noqa: F811
+    with pytest.raises(ImportError, match='"type": "plugin".*LMCacheAdapter'):
+        start(nodes[0], type="native_plugin", class_name="LMCacheConnector")
 
 
 @pytest.mark.parametrize("options, remedy", [

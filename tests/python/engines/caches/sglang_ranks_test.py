@@ -352,13 +352,10 @@ def test_a_set_up_that_cannot_work_is_refused(nodes, start, options, remedy):  #
         start(nodes[0], **options)
 
 
-def test_only_a_release_before_1_0_may_lack_an_attribute(nodes, start, monkeypatch):  # noqa: F811
+def test_a_release_that_is_old_or_lacks_a_name_is_refused(nodes, start, monkeypatch):  # noqa: F811
     monkeypatch.delattr(HostKVCache, "stores_page_envelope")
-    with pytest.raises(ValueError, match="objd.*lacks"):
-        start(nodes[0])
-    monkeypatch.setattr(sglang, "__version__", "0.5.23")
-    monkeypatch.delattr(hicache_storage.HiCacheStorage, "rank_keyed_mha_drafts")
-    prompt, saved = saved_by(start(nodes[0]), nodes[1])
-    assert start(nodes[1]).load(prompt) == saved
-    launch(weight_version="2")
-    assert not start(nodes[1]).look_up(prompt).hash_value
+    for version, words in (("0.0.0.dev1", "lacks .*stores_page_envelope"),
+                           ("0.5.23", "release 0.5.23. Install SGLang 1.0 or later")):
+        monkeypatch.setattr(sglang, "__version__", version)
+        with pytest.raises(ValueError, match=f"objd.*{words}"):
+            start(nodes[0])
