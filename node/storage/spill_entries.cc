@@ -18,6 +18,18 @@ std::string_view take_until(std::string_view& text, char separator) {
 
 std::unexpected<std::string> wrong(std::string why) { return std::unexpected(std::move(why)); }
 
+// Only a path and the name of a profile may have an @. A comma in a password cuts its URL in two,
+// so `entry` may also be the rest of one.
+bool has_login(std::string_view entry) {
+  if (entry.starts_with('/')) return false;
+  if (take_until(entry, '?').contains('@')) return true;
+  while (!entry.empty()) {
+    const std::string_view parameter = take_until(entry, '&');
+    if (parameter.contains('@') && !parameter.starts_with("profile=")) return true;
+  }
+  return false;
+}
+
 std::expected<SpillPath, std::string> parse_entry(std::string_view entry) {
   const std::string whole(entry);
   SpillPath result;
@@ -55,8 +67,14 @@ std::expected<std::vector<SpillPath>, std::string> parse_spill_entries(std::stri
   std::vector<SpillPath> entries;
   // A single path is taken as it is, since a folder's name may end in a blank or a quote.
   const bool is_single_path = text.starts_with('/') && !text.contains(',');
-  for (const std::string& item :
-       is_single_path ? std::vector{std::string(text)} : split_list(text)) {
+  const auto items = is_single_path ? std::vector{std::string(text)} : split_list(text);
+  // Logs and status name each entry, and so do the errors below.
+  if (text.contains("://") && std::ranges::any_of(items, has_login)) {
+    return wrong(
+        "has a user or password in a URL; remove it, and put the keys into s3_credentials_file, or "
+        "into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  }
+  for (const std::string& item : items) {
     auto entry = parse_entry(item);
     if (!entry) return std::unexpected(entry.error());
     if (std::ranges::find(entries, entry->path, &SpillPath::path) != entries.end()) {

@@ -132,6 +132,11 @@ bool is_region(std::string_view text) {
 Result<Store> with_endpoint(Store store, std::string_view endpoint) {
   constexpr std::string_view kHttp = "http://";
   constexpr std::string_view kHttps = "https://";
+  if (endpoint.contains('@')) {
+    return broken(
+        "s3 URL: endpoint has a user or password; remove it, and put the keys into "
+        "s3_credentials_file, or into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  }
   store.tls = endpoint.starts_with(kHttps);
   if (!store.tls && !endpoint.starts_with(kHttp))
     return broken("s3 URL: endpoint begins with https:// or http://");

@@ -20,7 +20,19 @@ namespace {
 // A message repeats at most so much of a key or a value, and is at most ten times as long.
 constexpr size_t kEchoBytesMax = 200;
 
-std::string echoed(std::string_view text) { return escaped_text(text, kEchoBytesMax); }
+// Hides the user and password of a URL. A password may have any letter, so the last @ ends it.
+std::string without_login(std::string text) {
+  constexpr std::string_view kSchemeEnd = "://";
+  const size_t scheme_end = text.find(kSchemeEnd);
+  const size_t at = text.rfind('@');
+  if (scheme_end == std::string::npos || at == std::string::npos || at < scheme_end) return text;
+  const size_t begin = scheme_end + kSchemeEnd.size();
+  return text.replace(begin, at - begin, "...");
+}
+
+std::string echoed(const std::string& text) {
+  return escaped_text(without_login(text), kEchoBytesMax);
+}
 
 std::string flag_name(std::string key) {
   std::replace(key.begin(), key.end(), '_', '-');
@@ -66,7 +78,7 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
     return "cannot read '" + path + "': " + std::strerror(cause) + mend;
   }
   const auto lines = read_config_lines(file);
-  if (!lines) return path + ": " + lines.error();
+  if (!lines) return path + ": " + without_login(lines.error());
   for (const ConfigLine& line : *lines) {
     const std::string place = path + ": line " + std::to_string(line.number) + ": ";
     const auto found = values.find(line.key);
@@ -120,6 +132,9 @@ CommandLine read_command_line(const Program& program, std::span<const Setting> s
                               char** argv) {
   CLI::App app(program.purpose);
   app.set_version_flag("--version", program.name + " " + program.version);
+  app.failure_message([](const CLI::App* failed, const CLI::Error& error) {
+    return without_login(CLI::FailureMessage::simple(failed, error));
+  });
   std::string config_path;
   bool is_print_config = false;
   const auto* const config_option = app.add_option(

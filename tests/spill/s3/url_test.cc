@@ -62,6 +62,12 @@ TEST(StoreUrl, with_a_dot_in_the_bucket_is_in_the_path_where_certificates_hold) 
   EXPECT_EQ(host_of(parsed("s3://my.bucket")), "s3.us-east-1.amazonaws.com");
 }
 
+TEST(StoreUrl, refuses_an_endpoint_with_a_password_and_names_the_place_for_keys) {
+  const auto store = with_endpoint(parsed("s3://bucket"), "https://key:se/cret@host");
+  ASSERT_FALSE(store.has_value());
+  EXPECT_TRUE(std::string_view(store.error().where).contains("s3_credentials_file"));
+}
+
 TEST(StoreUrl, is_refused_when_it_breaks_a_rule) {
   for (const char* url : {"",
                           "s3:",
