@@ -10,6 +10,7 @@ import contextlib
 import ctypes
 import importlib
 import importlib.metadata
+import importlib.util
 import os
 import pathlib
 import shutil
@@ -21,10 +22,12 @@ import tracemalloc
 from collections.abc import Callable
 from typing import Any
 
-import first_token  # it finds the next two
-
-import compare
-import report
+HERE = pathlib.Path(__file__).resolve().parent
+TESTS = HERE.parents[1] / "tests/python"
+sys.path.append(str(HERE.parent / "peers"))
+import compare  # noqa: E402
+import isolation  # noqa: E402
+import report  # noqa: E402
 
 PAGE = 80 << 20
 PAGES = 4
@@ -107,8 +110,34 @@ class Bench(contextlib.ExitStack):
             raise RuntimeError(f"{label}: the pages are missing or wrong")
 
 
+def start_again_isolated(build: pathlib.Path, is_quick: bool) -> None:
+    if importlib.util.find_spec("vllm") is None:
+        raise RuntimeError(f"{sys.executable} lacks vLLM; use the Python of the tier engines")
+    if not any(build.glob("python/objd/_core*.so")):
+        raise RuntimeError(f"{build} lacks objd's Python package; name a build with --build")
+    if not is_quick:
+        compare.require_optimised(build)
+    os.execve(TESTS / "engines/isolated", ["isolated", sys.executable, *sys.argv], {
+        **os.environ, isolation.OUTER_NETWORK: os.readlink("/proc/self/ns/net"), "UCX_TLS": "tcp",
+        "PATH": f"{build}/tools/objd:{build}/tools/objctl:{os.environ['PATH']}",
+        "PYTHONPATH": f"{TESTS}:{TESTS.parent}:{build}/python"})
+
+
+def isolated_arguments() -> argparse.Namespace:
+    """Returns only in a network namespace of the run's own."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", type=pathlib.Path, default=HERE.parents[1] / "build",
+                        metavar="FOLDER", help="objd's build folder (default: build)")
+    parser.add_argument("--quick", action="store_true",
+                        help="one round, to try the set-up; takes any build")
+    arguments = parser.parse_args()
+    if not isolation.is_isolated():
+        start_again_isolated(arguments.build.resolve(), arguments.quick)
+    return arguments
+
+
 def main() -> None:
-    arguments = first_token.isolated_arguments(argparse.ArgumentParser(description=__doc__))
+    arguments = isolated_arguments()
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder, \
             Bench(pathlib.Path(folder)) as bench:
         warm_up, rounds = (0, 1) if arguments.quick else (WARM_UP_ROUNDS, ROUNDS)
