@@ -48,24 +48,6 @@ newest_vllm() {
     | sed -n 's/^vllm==//p'
 }
 
-# conda-forge's package of vLLM depends on CUDA. Only an install by URL leaves its dependencies unsolved.
-create_oldest_vllm() {
-  local url vllm="vllm=0.10.2=*py${python_version/./}*"
-  if ! url=$(micromamba search --json --override-channels --channel conda-forge "$vllm" \
-    | grep -oP '"url": "\K[^"]+' | sort -V | tail -n 1); then
-    echo "conda-forge has no $vllm"
-    return 1
-  fi
-  conda_create "$prefix" "python=$python_version" 'pytorch=2.10.0=cpu_mkl*' 'transformers>=4.55.2,<5' numpy \
-    scipy pyyaml pillow tqdm psutil protobuf aiohttp cloudpickle regex py-cpuinfo sentencepiece \
-    setproctitle watchfiles msgspec blake3 cachetools cbor2 einops pybase64 python-json-logger \
-    partial-json-parser requests pydantic diskcache fastapi gguf lark numba openai openai-harmony \
-    prometheus_client pyzmq tiktoken uvloop pytest fsspec safetensors
-  micromamba install --yes --quiet --no-pyc --prefix "$prefix" "$url"
-}
-
-use_oldest_vllm() { use_cached oldest-vllm create_oldest_vllm; }
-
 # Without a cache of bytecode, each of a server's processes would compile vLLM anew.
 engines_variables=("PYTHONPATH=$build/python:$PWD/tests:$PWD/tests/python" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
   PYTHONDONTWRITEBYTECODE= "PYTHONPYCACHEPREFIX=$cache/bytecode" "VLLM_CACHE_ROOT=$cache/vllm"

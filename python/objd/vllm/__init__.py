@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The plug-in for vLLM: two KV connectors, and the load format `objd`."""
 import functools
-from typing import TYPE_CHECKING
+import importlib
+from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:
     from objd.vllm._connector import ObjdConnector as ObjdConnector  # noqa: F401
@@ -9,6 +10,8 @@ if TYPE_CHECKING:
         ObjdOffloadingConnector as ObjdOffloadingConnector)
 
 __all__ = ["register"]
+
+_CONNECTORS = {"ObjdConnector": "_connector", "ObjdOffloadingConnector": "_offloading"}
 
 
 @functools.cache  # vLLM may call it again, and refuses a name that it already has
@@ -18,7 +21,7 @@ def register() -> None:
 
     from objd.vllm import _checks, _loader
 
-    for name in "ObjdConnector", "ObjdOffloadingConnector":
+    for name in _CONNECTORS:
         KVConnectorFactory.register_connector(name, __name__, name)
     _checks.watch_configurations()
     _loader.register()
@@ -26,15 +29,9 @@ def register() -> None:
 
 def __getattr__(name: str) -> type:
     """The connectors derive from classes of vLLM, so only their users import those."""
-    if name == "ObjdConnector":
-        from objd.vllm import _connector
+    if name not in _CONNECTORS:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from objd.vllm import _checks
 
-        return _connector.ObjdConnector
-    if name == "ObjdOffloadingConnector":
-        from objd.vllm import _checks
-
-        _checks.check_release()  # an older vLLM lacks what the next module imports
-        from objd.vllm import _offloading
-
-        return _offloading.ObjdOffloadingConnector
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    _checks.check_release()  # before an import of the connector can fail
+    return cast(type, getattr(importlib.import_module(f"{__name__}.{_CONNECTORS[name]}"), name))

@@ -3,20 +3,21 @@
 import functools
 import math
 import os
+import re
 from typing import Any
 
 import vllm
 from vllm.config import VllmConfig
 
-from objd.vllm._engine import BY_RANK, OFFLOADING, is_before, log, refusal
+from objd.vllm._engine import BY_RANK, OFFLOADING, log, refusal
 
 _OPTIONS: dict[str, tuple[type, ...]] = {
     "socket": (str,), "namespace": (str,), "timeout": (int, float), "hold_bytes": (int,)}
-_TESTED = {BY_RANK: ("0.10.", "0.36."), OFFLOADING: ("0.36.",)}
+_OLDEST, _TESTED = (0, 36), "0.36"
 # A request tells whether these will fill its blocks. Other connectors load without a sign.
 _PARTNERS = {"NixlConnector", "NixlPullConnector", "NixlPushConnector"}
 _ONE_OF_THEM = "start vLLM without one of the two"
-_USE_OFFLOADING = f"use {OFFLOADING}, with vLLM 0.36 or later"
+_USE_OFFLOADING = f"use {OFFLOADING}"
 
 
 def check_by_rank(config: Any) -> None:
@@ -40,9 +41,11 @@ def check_offloading(config: Any) -> None:
 
 
 def check_release() -> None:
-    if is_before(0, 36):
-        raise refusal(f"vLLM {vllm.__version__}", f"use vLLM 0.36 or later, or {BY_RANK}",
-                      by=OFFLOADING)
+    """A build from a clone without tags calls itself 0.1, and counts as new."""
+    release = re.match(r"(\d+)\.(\d+)", vllm.__version__)
+    if release and (0, 1) < (int(release[1]), int(release[2])) < _OLDEST:
+        raise refusal(f"vLLM {vllm.__version__}", "install vLLM %d.%d or later" % _OLDEST,
+                      by="objd")
 
 
 def check_partners(transfer: Any, name: str) -> None:
@@ -66,9 +69,9 @@ def on_other_hosts() -> ValueError:
 
 
 def warn(config: Any, name: str) -> None:
-    if not vllm.__version__.startswith(_TESTED[name]):
-        log.warning("objd has tested %s with vLLM %s, and this is %s", name,
-                    " and ".join(each.rstrip(".") for each in _TESTED[name]), vllm.__version__)
+    if not vllm.__version__.startswith(f"{_TESTED}."):
+        log.warning("objd has tested %s with vLLM %s, and this is %s", name, _TESTED,
+                    vllm.__version__)
     algorithm = config.cache_config.prefix_caching_hash_algo
     if name == OFFLOADING and "xxhash" in algorithm and "PYTHONHASHSEED" not in os.environ:
         log.warning("no other server will find this one's pages in objd, because %s has a random "
@@ -82,10 +85,12 @@ def watch_configurations() -> None:
     @functools.wraps(adapt_to_model)
     def checked(config: Any) -> None:
         names = {BY_RANK, OFFLOADING}.intersection(_connectors(config.kv_transfer_config))
+        if names or config.load_config.load_format == "objd":
+            check_release()
         if not names or config.model_config is None:
             return adapt_to_model(config)  # type: ignore[no-any-return]
         name, cache = min(names), config.cache_config
-        if getattr(cache, "kv_offloading_size", None) is not None:
+        if cache.kv_offloading_size is not None:
             raise refusal("with --kv-offloading-size, which would replace it",
                           f"remove that flag; {OFFLOADING} has the option hold_bytes", by=name)
         check_partners(config.kv_transfer_config, name)
@@ -159,12 +164,9 @@ def _check_features(config: Any, name: str) -> None:
     parallel = config.parallel_config
     for applies, feature in (
             (parallel.decode_context_parallel_size > 1, "--decode-context-parallel-size"),
-            (getattr(parallel, "prefill_context_parallel_size", 1) > 1,
-             "--prefill-context-parallel-size"),
+            (parallel.prefill_context_parallel_size > 1, "--prefill-context-parallel-size"),
             # Each rank has a scheduler there, and they would decide differently.
             (parallel.distributed_executor_backend == "external_launcher"
-             and parallel.world_size > 1, "several ranks under external_launcher"),
-            # The scales would depend on a server's first request.
-            (getattr(config.cache_config, "calculate_kv_scales", False), "--calculate-kv-scales")):
+             and parallel.world_size > 1, "several ranks under external_launcher")):
         if applies:
             raise refusal(feature, _ONE_OF_THEM, by=name)

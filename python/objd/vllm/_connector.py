@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""vLLM's interface for KV connectors, from release 0.10.2 on."""
+"""vLLM's interface for KV connectors."""
 from typing import Any
 
 from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorBase_V1, KVConnectorRole
@@ -16,13 +16,12 @@ class ObjdConnector(KVConnectorBase_V1):
 
     requires_kv_delivery = False  # a save that is dropped is only a later miss
 
-    def __init__(self, vllm_config: Any, role: Any, kv_cache_config: Any = None) -> None:
-        super().__init__(vllm_config, role, *([] if kv_cache_config is None else [kv_cache_config]))
+    def __init__(self, vllm_config: Any, role: Any, kv_cache_config: Any) -> None:
+        super().__init__(vllm_config, role, kv_cache_config)
         transfer = vllm_config.kv_transfer_config
         self._options = transfer.kv_connector_extra_config
         _checks.check_by_rank(vllm_config)
-        if hasattr(transfer, "kv_load_failure_policy"):
-            transfer.kv_load_failure_policy = "recompute"  # the default fails the request
+        transfer.kv_load_failure_policy = "recompute"  # the default fails the request
         if role == KVConnectorRole.SCHEDULER:
             scheduler = caller_with("reset_prefix_cache")
             _checks.check_partners(scheduler.vllm_config.kv_transfer_config, BY_RANK)
@@ -33,7 +32,7 @@ class ObjdConnector(KVConnectorBase_V1):
 
     def on_new_request(self, request: Any) -> None:
         """vLLM would not let such a request wait for a new salt, so it reads no cached block."""
-        if getattr(request, "prefix_cache_hit_limit", None):
+        if request.prefix_cache_hit_limit:
             request.prefix_cache_hit_limit = 0
 
     def get_num_new_matched_tokens(self, request: Any,
@@ -63,9 +62,8 @@ class ObjdConnector(KVConnectorBase_V1):
         self._worker = WorkerHalf(self._vllm_config, caller_with("model_runner"), kv_caches,
                                   **self._options)
 
-    def handle_preemptions(self, kv_connector_metadata: object) -> None:
-        if isinstance(kv_connector_metadata, Step):  # some releases pass request ids
-            self._worker.prepare(kv_connector_metadata)
+    def handle_preemptions(self, kv_connector_metadata: Step) -> None:
+        self._worker.prepare(kv_connector_metadata)
 
     def bind_connector_metadata(self, connector_metadata: Step) -> None:
         super().bind_connector_metadata(connector_metadata)

@@ -35,7 +35,7 @@ def settings(config: Any) -> str:
     model = json.loads(config.model_config.hf_config.to_json_string(use_diff=False))
     model.pop("_name_or_path", None)
     media = config.model_config.multimodal_config
-    # With [None, None], a model without media keeps the keys of release 0.4.
+    # With [None, None], a model without media keeps the keys of its stored pages.
     return digest(
         vllm.__version__, model,
         [None, None] if media is None else sorted(
@@ -45,7 +45,7 @@ def settings(config: Any) -> str:
 
 
 def of_rank(worker: Any) -> str:
-    """Names all that a worker's part of a page depends on, but the request. vLLM 0.36 or later."""
+    """Names all that a worker's part of a page depends on, but the request."""
     config, drafts = worker.vllm_config, worker.vllm_config.speculative_config
     model, cache = config.model_config, config.cache_config
     layers = sorted(config.compilation_config.static_forward_context.items())
@@ -67,8 +67,8 @@ def has_known_inputs(request: Any) -> bool:
 
     A resumable request may take tokens back.
     """
-    return (request.lora_request is None and not getattr(request, "resumable", False)
-            and getattr(request, "prompt_embeds", None) is None)
+    return (request.lora_request is None and not request.resumable
+            and request.prompt_embeds is None)
 
 
 def is_hash(identifier: str) -> bool:

@@ -23,11 +23,10 @@ from objd.vllm._source import Source, Weights
 _Tensors = Iterator[tuple[str, Any]]
 _Shapes = dict[str, tuple[int, ...]]
 
-_MIXED = "the weights are mixed, and the model refuses to run until they are loaded again"
+_MIXED = "the weights are mixed, and the model refuses to run: restart the server"
 
-# What each model was loaded from and into. vLLM may make a new loader for each reload.
+# What each model was loaded from. vLLM may make a new loader for each reload.
 _tensor_shapes: weakref.WeakKeyDictionary[Any, _Shapes] = weakref.WeakKeyDictionary()
-_parameter_shapes: weakref.WeakKeyDictionary[Any, _Shapes] = weakref.WeakKeyDictionary()
 
 
 def register() -> None:
@@ -35,8 +34,6 @@ def register() -> None:
 
 
 class ObjdLoader(model_loader.BaseModelLoader):
-    _is_reload = True
-
     def download_model(self, model_config: Any) -> None:
         """The weights are fetched while they are loaded."""
 
@@ -45,16 +42,7 @@ class ObjdLoader(model_loader.BaseModelLoader):
             own = LoadConfig(download_dir=self.load_config.download_dir)
             return model_loader.get_model_loader(own).load_model(vllm_config, model_config, *args,
                                                                  **kwargs)
-        if not _ranks.may_raise():
-            # Such a rank must leave vLLM's whole reload, which would take its model apart.
-            with contextlib.suppress(ValueError):  # a program may load a model without the worker
-                worker = _engine.caller_with("model_runner")
-                worker.reload_weights = _reporting(True)(worker.reload_weights)
-        self._is_reload = False
-        try:
-            return super().load_model(vllm_config, model_config, *args, **kwargs)
-        finally:
-            self._is_reload = True
+        return super().load_model(vllm_config, model_config, *args, **kwargs)
 
     def reload_model(self, vllm_config: Any, model_config: Any, *args: Any, **kwargs: Any) -> None:
         """A draft keeps its own files' weights. It may live on one stage of a pipeline alone."""
@@ -63,33 +51,31 @@ class ObjdLoader(model_loader.BaseModelLoader):
             super().reload_model(vllm_config, model_config, *args, **kwargs)
 
     def load_weights(self, model: Any, model_config: Any) -> None:
-        """The first load, and the reload of vLLM 0.10."""
-        with _reporting(self._is_reload), contextlib.ExitStack() as held:
-            weights, tensors = self._prepare(model, model_config, held, in_place=True)
-            with self._overwriting(model, model_config, weights):
+        """The first load. vLLM then converts the weights for its kernels."""
+        if model in _tensor_shapes:
+            raise ValueError("objd has already loaded this model: call vLLM's reload_weights")
+        with contextlib.ExitStack() as held:
+            weights, tensors = self._prepare(model, model_config, held, is_reload=False)
+            with self._overwriting(model, model_config, weights, is_reload=False):
                 _fill(model, tensors, model_config.quantization is None)
-            _parameter_shapes[model] = _shapes_of_parameters(model)
 
     def get_all_weights(self, model_config: Any, model: Any) -> _Tensors:
-        """The reload of later releases. They take the model apart before they ask for a tensor."""
+        """A reload. vLLM takes the model apart before it asks for a tensor."""
         def overwrite(held: contextlib.ExitStack, weights: Weights, tensors: _Tensors) -> _Tensors:
-            with held, self._overwriting(model, model_config, weights):
+            with held, self._overwriting(model, model_config, weights, is_reload=True):
                 yield from tensors
 
         with contextlib.ExitStack() as held:
-            weights, tensors = self._prepare(model, model_config, held, in_place=False)
+            weights, tensors = self._prepare(model, model_config, held, is_reload=True)
             still_held = held.pop_all()
         return overwrite(still_held, weights, tensors)
 
     def _prepare(self, model: Any, config: Any, held: contextlib.ExitStack,
-                 in_place: bool) -> tuple[Weights, _Tensors]:
-        outcome = "objd cannot load the weights" + ", and has changed none" * self._is_reload
+                 is_reload: bool) -> tuple[Weights, _Tensors]:
+        outcome = "objd cannot load the weights" + ", and has changed none" * is_reload
         with _ranks.together(outcome):
             source = Source.parse(self.load_config.model_loader_extra_config)
-            if self._is_reload and in_place:
-                _check_not_converted(model, config)
-            if not in_place:
-                _check_not_mixed(model)
+            _check_not_mixed(model)
             store = held.enter_context(connect(source.socket))
             chosen = source.open(store, held) if _ranks.is_first() else None
             node = _reports.Node(store).id
@@ -97,35 +83,24 @@ class ObjdLoader(model_loader.BaseModelLoader):
             weights: Weights = _ranks.of_first(chosen)
             reads = TensorReads(store, weights.tensors, source.timeout, readers)
             held.callback(reads.close)
-            if self._is_reload:
+            if is_reload:
                 _check_same_tensors(model, config, weights)
                 reads.secure()
             return weights, _in_step(reads, min(_ranks.meet(reads.window_bytes)))
 
     @contextlib.contextmanager
-    def _overwriting(self, model: Any, config: Any, weights: Weights) -> Iterator[None]:
+    def _overwriting(self, model: Any, config: Any, weights: Weights,
+                     is_reload: bool) -> Iterator[None]:
         for owner, name in _outputs(model):
-            if not isinstance(method := getattr(owner, name), _Refusal):
-                setattr(owner, name, _Refusal(method))
+            setattr(owner, name, _Refusal(getattr(owner, name)))
         _weights.begin_change()
-        with _ranks.together(f"objd cannot load {weights.title}"
-                             + f": {_MIXED}" * self._is_reload):
+        with _ranks.together(f"objd cannot load {weights.title}" + f": {_MIXED}" * is_reload):
             yield
         _weights.end_change(weights.identity)
         for owner, name in _outputs(model):
             setattr(owner, name, getattr(owner, name).replaced)
         _tensor_shapes[model] = _shapes_of_tensors(config, weights)
         _engine.log.info("objd has loaded %s", weights.title)
-
-
-@contextlib.contextmanager
-def _reporting(is_reload: bool) -> Iterator[None]:
-    try:
-        yield
-    except _ranks.LoadError as error:
-        if not is_reload or _ranks.may_raise():
-            raise
-        _engine.log.error("%s", str(error))
 
 
 def _is_draft(config: Any, model_config: Any) -> bool:
@@ -168,7 +143,7 @@ def _fill(model: Any, tensors: _Tensors, is_checked: bool) -> None:
              if not parameter.is_meta}
     for each in fused.values():
         each.fill_(math.nan)
-    wanted = _shapes_of_parameters(model).keys()
+    wanted = dict(model.named_parameters()).keys()
     advice = "the names must be those of the model's own files, so check the model and 'prefix'"
     current = None  # the tensor that the model is working on
 
@@ -195,10 +170,6 @@ def _fill(model: Any, tensors: _Tensors, is_checked: bool) -> None:
                          f"NaN, such as {', '.join(sorted(missing)[:3])}: {advice}")
 
 
-def _shapes_of_parameters(model: Any) -> _Shapes:
-    return {name: tuple(each.shape) for name, each in model.named_parameters()}
-
-
 def _shapes_of_tensors(config: Any, weights: Weights) -> _Shapes:
     """A tied head is left out, since a state dict has it and a folder does not."""
     is_tied = getattr(config.hf_config, "tie_word_embeddings", False)
@@ -216,14 +187,7 @@ def _check_same_tensors(model: Any, config: Any, weights: Weights) -> None:
                          "shapes, or restart the server")
 
 
-def _check_not_converted(model: Any, config: Any) -> None:
-    shapes = _shapes_of_parameters(model)
-    if config.quantization or config.use_mla or _parameter_shapes.get(model, shapes) != shapes:
-        raise ValueError("vLLM has converted the weights for quantization, MLA, LoRA or a kernel, "
-                         "and this release does not repeat that in a reload: restart the server")
-
-
 def _check_not_mixed(model: Any) -> None:
     if any(isinstance(getattr(owner, name), _Refusal) for owner, name in _outputs(model)):
-        raise ValueError("the weights are mixed, and this release of vLLM may keep tensors of the "
-                         "failed reload for the next one: restart the server")
+        raise ValueError("the weights are mixed, and vLLM may keep tensors of the failed reload "
+                         "for the next one: restart the server")

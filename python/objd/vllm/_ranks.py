@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets the ranks of a vLLM server succeed or fail together while they load weights."""
 import contextlib
-import multiprocessing
 from collections.abc import Iterator
 from typing import Any
 
 import torch.distributed as dist
 from vllm import distributed
-
-from objd.vllm import _engine
 
 
 class LoadError(RuntimeError):
@@ -46,14 +43,3 @@ def together(outcome: str) -> Iterator[None]:
     except (Exception, GeneratorExit) as error:
         meet(LoadError(f"{outcome}. {type(error).__name__}: {error}"))
     meet()
-
-
-def may_raise() -> bool:
-    """Returns whether this rank can report a LoadError to a server that goes on.
-
-    vLLM's multiprocessing executor stops reading replies at the first error. Before 0.36, it would
-    take those of the further ranks for the replies to its next call.
-    """
-    is_worker = multiprocessing.current_process().name.startswith("VllmWorker")
-    return not (is_worker and _engine.is_before(0, 36)) or bool(
-        distributed.get_tp_group().is_last_rank and distributed.get_pp_group().is_last_rank)

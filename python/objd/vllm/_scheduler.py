@@ -76,9 +76,9 @@ class SchedulerHalf:
 
     def match(self, request: Any, computed: int) -> int | None:
         """Returns how many further tokens all ranks hold, or None if the request must wait."""
-        if getattr(request, "skip_reading_external_kv", False):
+        if request.skip_reading_external_kv:
             # vLLM runs it now, with the blocks that it has found under the salt that it had.
-            if getattr(request, "prefix_cache_hit_limit", None) == 0:
+            if request.prefix_cache_hit_limit == 0:
                 self._enter_epoch(request)
             return 0
         if (state := self._enter_epoch(request)) is None:
@@ -113,8 +113,7 @@ class SchedulerHalf:
         else:
             self._parked.discard(state)
             self._drop_lookup(state)
-            # Some later releases lose the output of a preempted request that loads.
-            state.may_load = not _engine.recomputes_failed_loads()
+            state.may_load = False  # vLLM may lose the output of a preempted request that loads
 
     def finished(self, request: Any) -> None:
         if state := self._requests.pop(request.request_id, None):
@@ -205,8 +204,7 @@ class SchedulerHalf:
 
         request, keys = state.request, []
         if (state.may_load and self._config.kv_transfer_config.is_kv_consumer
-                and getattr(request.sampling_params, "prompt_logprobs", None) is None
-                and not getattr(request, "skip_reading_prefix_cache", False)):
+                and getattr(request.sampling_params, "prompt_logprobs", None) is None):
             if len(self._holding) >= _HOLDS_MAX and state not in self._short:
                 return
             # vLLM must compute the last token, for its logits.
@@ -238,18 +236,11 @@ class SchedulerHalf:
             state.may_load = bool(success) or state.epoch != self._epoch
             if success and count == end:
                 state.saved = end
-            if self._scheduler.requests.get(request.request_id) is not request:
-                return  # it was aborted, and this release has freed its blocks at once
-            if _engine.recomputes_failed_loads():
+            if self._scheduler.requests.get(request.request_id) is request:  # vLLM still has it
                 self._received.add(request.request_id)
-                return
-            _engine.end_load(self._scheduler, request, status,
-                             end * self._page_size if success else 0)
-            if not success:
-                self._parked.discard(state)
 
         assert state.lookup and state.lookup.end
-        request, status, end = state.request, state.request.status, state.lookup.end
+        request, end = state.request, state.lookup.end
         state.load = job = self._start(on_answer)
         self._step.loads[job] = self._pages(state, end - count, end)
         self._step.overwritten.update(self._blocks(state)[end - count:])

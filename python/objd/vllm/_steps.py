@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The messages between the connector's scheduler and its workers.
 
-The scheduler sends numbered jobs with each step. The only way back that all releases of vLLM have
-is a set of request ids, of which vLLM passes on each once all ranks have sent it. So a rank answers
-a job with a subset of range(size), as one such id for each member, and the scheduler gets the
-intersection. When the job is released, each rank sends the rest, so that vLLM forgets its counts.
+The scheduler sends numbered jobs with each step. The answers return in a set of request ids, of
+which vLLM passes on each once all ranks have sent it. So a rank answers a job with a subset of
+range(size), as one such id for each member, and the scheduler gets the intersection. When the job
+is released, each rank sends the rest, so that vLLM forgets its counts.
 """
 from collections.abc import Iterable
 from dataclasses import dataclass, field

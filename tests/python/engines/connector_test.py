@@ -13,13 +13,14 @@ import time
 import types
 from concurrent.futures import Future
 
+import plain_cpu  # noqa: F401 (before vLLM)
 import pytest
 import torch
 import vllm
 from vllm.config import KVTransferConfig
 from vllm.distributed import cleanup_dist_env_and_memory
-from vllm.distributed.kv_transfer import ensure_kv_transfer_shutdown, get_kv_transfer_group
-from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorBase_V1, KVConnectorRole
+from vllm.distributed.kv_transfer import ensure_kv_transfer_shutdown
+from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorRole
 from vllm.lora.request import LoRARequest
 from vllm.multimodal.inputs import MultiModalFeatureSpec, PlaceholderRange
 from vllm.v1.request import Request, RequestStatus
@@ -43,13 +44,12 @@ class Engine:
         transfer = KVTransferConfig(kv_connector="ObjdConnector", kv_role="kv_both",
                                     kv_connector_extra_config={"socket": store.socket})
         self.llm = vllm.LLM(
-            models.save(self.model, folder), dtype="float32", enforce_eager=True, swap_space=0,
+            models.save(self.model, folder), dtype="float32", enforce_eager=True,
             block_size=16, num_gpu_blocks_override=BLOCKS, max_model_len=480, max_num_seqs=8,
             max_num_batched_tokens=72, enable_chunked_prefill=True, enable_prefix_caching=True,
-            kv_transfer_config=transfer, **options).llm_engine
+            async_scheduling=False, kv_transfer_config=transfer, **options).llm_engine
         self.core = self.llm.engine_core.engine_core
-        if self.core.batch_queue_size > 1:  # vLLM itself runs a pipeline only in another process
-            self.core.step = lambda: (self.core.step_with_batch_queue()[0] or {}, True)
+        self.reused = {}
         self.scheduler, self.config = self.core.scheduler, self.llm.vllm_config
         self.ranks = self.config.parallel_config.world_size
 
@@ -69,7 +69,7 @@ class Engine:
         return self.scheduler.requests[name]
 
     def step(self):
-        self.llm.step()
+        self.reused |= {each.request_id: each.num_cached_tokens for each in self.llm.step()}
 
     def step_until(self, condition):
         deadline = time.monotonic() + 2 * support.DEADLINE
@@ -85,7 +85,7 @@ class Engine:
         self.drain()
         assert list(request.output_token_ids) == models.expected(
             self.model, request.prompt_token_ids, request.max_tokens)
-        return request.num_cached_tokens
+        return self.reused[request.request_id]
 
     def pages(self, rank=""):
         """Waits for the running saves."""
@@ -118,6 +118,7 @@ class Engine:
 def started(request, tmp_path_factory):
     with support.start("128M") as store, pytest.MonkeyPatch.context() as patch:
         patch.setenv("VLLM_ENABLE_V1_MULTIPROCESSING", "0")
+        patch.setenv("VLLM_DISABLE_REQUEST_ID_RANDOMIZATION", "1")
         patch.setattr(PrefixCache, "write", PrefixCache.write)  # undoes record_writes()
         engine = Engine(store, tmp_path_factory.mktemp("model"), **SHAPES[request.param])
         yield engine
@@ -240,7 +241,7 @@ def test_a_request_that_spans_a_reload_leaves_nothing_mixed(engine):
     tokens, old = prompt(400), engine.model
     request = engine.add(tokens)
     engine.step_until(lambda: request.num_computed_tokens)
-    for future, _ in engine.core.batch_queue or ():
+    for future, *_ in engine.core.batch_queue or ():
         future.result()
     computed = request.num_computed_tokens
     engine.reload()
@@ -261,17 +262,11 @@ def test_a_new_request_does_not_overtake_a_preempted_one(engine):
     engine.check(second)
 
 
-def test_random_requests_with_preemptions_aborts_and_evictions(engine, monkeypatch):
-    def record(request, blocks, tokens, call=engine.scheduler.connector.update_state_after_alloc):
-        if tokens and request.num_output_tokens:
-            resumed_loads.append(request)
-        call(request, blocks, tokens)
-
-    monkeypatch.setattr(engine.scheduler.connector, "update_state_after_alloc", record)
+def test_random_requests_with_preemptions_aborts_and_evictions(engine):
     chance = random.Random(int(os.environ.get("OBJ_SEED", 1)))
-    stems, requests, resumed_loads = [prompt(150) for _ in range(6)], [], []
-    while len(requests) < 30 or len(resumed_loads) < 3:
-        assert len(requests) < 300, "preempted requests do not load pages"
+    stems, requests = [prompt(150) for _ in range(6)], []
+    while len(requests) < 30 or sum(each.num_preemptions for each in requests) < 3:
+        assert len(requests) < 300, "too few requests are preempted"
         live = [each for each in requests if not each.is_finished()]
         loading = [each for each in live if each.status == RequestStatus.WAITING_FOR_REMOTE_KVS]
         if len(live) < 8:
@@ -292,17 +287,11 @@ def test_random_requests_with_preemptions_aborts_and_evictions(engine, monkeypat
 
 @pytest.mark.parametrize("started", ["alone"], indirect=True)
 class TestOneRank:
-    def test_a_later_release_is_told_of_ended_and_failed_loads(self, engine, monkeypatch):
-        monkeypatch.setattr(KVConnectorBase_V1, "get_block_ids_with_load_errors", set,
-                            raising=False)
-        failed_blocks = get_kv_transfer_group().get_block_ids_with_load_errors
-        failed_blocks()
-        tokens = engine.stored(prompt())
-        assert engine.check(engine.add(tokens)) == 96 and not failed_blocks()
-        name = engine.promised(engine.stored(tokens)).request_id
+    def test_a_load_that_a_reload_overtakes_is_computed(self, engine):
+        request = engine.promised(engine.stored(prompt()))
         engine.reload()
-        engine.step_until(lambda: name in engine.scheduler.finished_recving_kv_req_ids)
-        assert failed_blocks() == set(engine.scheduler.kv_cache_manager.get_block_ids(name)[0])
+        engine.step_until(lambda: request.has_failed_kv_load)
+        engine.check(request)
 
     def test_slow_loads_that_fill_all_blocks_do_not_wait_for_each_other(self, engine):
         prompts, reads = [engine.stored(prompt(240)) + prompt(160) for _ in range(2)], []
@@ -350,15 +339,14 @@ class TestOneRank:
 
     @pytest.mark.parametrize("path, value, words", [
         ("model_config.runner_type", "pooling", "a pooling model"),
-        ("model_config.hf_config.is_encoder_decoder", True, "encoder-decoder"),
-        ("cache_config.calculate_kv_scales", True, "--calculate-kv-scales"),
+        ("model_config.is_encoder_decoder", True, "encoder-decoder"),
         ("parallel_config.decode_context_parallel_size", 2, "context-parallel"),
         ("speculative_config", types.SimpleNamespace(method="eagle"), "with eagle"),
         ("kv_transfer_config.kv_connector_extra_config", {"sockets": "a"}, "no option 'sockets'"),
         ("kv_transfer_config.kv_connector_extra_config", {"timeout": "5"}, "positive float")])
     def test_refuses_by_name(self, started, path, value, words):
         with pytest.raises(ValueError, match=words):
-            ObjdConnector(changed(started.config, path, value), KVConnectorRole.WORKER)
+            ObjdConnector(changed(started.config, path, value), KVConnectorRole.WORKER, None)
 
 
 def changed(config, path, value):
@@ -371,7 +359,7 @@ def changed(config, path, value):
 def test_keys_name_images_and_end_at_what_they_cannot_name():
     def keys(image=None, with_media=True, **fields):
         media = image and [MultiModalFeatureSpec(None, "image", image, PlaceholderRange(20, 8))]
-        request = Request("1", [5] * 48, vllm.SamplingParams(), None, None, mm_features=media)
+        request = Request("1", [5] * 48, vllm.SamplingParams(), None, mm_features=media)
         vars(request).update(fields)
         return _keys.RequestKeys(request, 16, "", with_media).between(0, 3)
 

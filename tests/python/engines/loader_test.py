@@ -10,6 +10,7 @@ import sys
 from unittest import mock
 
 import cloudpickle
+import plain_cpu  # noqa: F401 (before vLLM)
 import pytest
 import safetensors.torch
 import torch
@@ -58,22 +59,8 @@ def assert_serves(engine, step):
     assert list(output.outputs[0].token_ids) == models.expected(models.make(step), PROMPT, 4)
 
 
-def reload_in_place(worker):
+def reload(worker):
     worker.reload_weights()
-
-
-def reload_by_iterator(worker):
-    """Makes the calls of vLLM's later releases, whose executor is as this one before 0.36."""
-    from vllm.model_executor.model_loader import get_model_loader
-
-    def reload():
-        loader, model = get_model_loader(worker.model_runner.load_config), worker.get_model()
-        tensors = loader.get_all_weights(worker.model_config, model)
-        model.model.norm.weight.data.zero_()  # they take the model apart
-        model.load_weights(tensors)
-
-    with mock.patch.object(worker.model_runner, "reload_weights", reload):
-        worker.reload_weights()
 
 
 def start_again(worker):
@@ -90,7 +77,7 @@ def error_of_start(worker):
     return str(raised.value)
 
 
-def reload_with(worker, reload, event):
+def reload_with(worker, event):
     """Calls `event` in the first rank, in the middle of the tensors."""
     model = worker.get_model()
 
@@ -107,9 +94,6 @@ def reload_with(worker, reload, event):
             reload(worker)
 
 
-both_reloads = pytest.mark.parametrize("reload", [reload_in_place, reload_by_iterator])
-
-
 @pytest.fixture(scope="module")
 def nodes():
     with private_nodes({}, {"memory": "256M"}) as both:
@@ -124,7 +108,7 @@ def started(nodes, tmp_path_factory):
                          VLLM_ENABLE_V1_MULTIPROCESSING="0"):
         engine = vllm.LLM(models.save(models.make(), tmp_path_factory.mktemp("model"), False),
                           load_format="objd", model_loader_extra_config={"checkpoint": "policy"},
-                          tensor_parallel_size=2, dtype="float32", enforce_eager=True, swap_space=0,
+                          tensor_parallel_size=2, dtype="float32", enforce_eager=True,
                           enable_prefix_caching=False, max_model_len=64)
         try:
             assert_serves(engine, 0)
@@ -143,12 +127,11 @@ def engine(started, trainer):
     CheckpointWriter(trainer, "policy").delete()
     save(trainer, 1)
     configure(started, checkpoint="policy")
-    call(started, reload_in_place)
+    call(started, reload)
     return started
 
 
-@both_reloads
-def test_the_identity_follows_the_weights(engine, trainer, reload):
+def test_the_identity_follows_the_weights(engine, trainer):
     first = identity(engine)
     save(trainer, 2)
     call(engine, reload)
@@ -169,7 +152,7 @@ def test_loads_a_folder_and_its_replacement(engine, trainer, tmp_path):
     for step in 2, 3:
         models.make(step).save_pretrained(tmp_path, max_shard_size="1MB")
         support.objctl(trainer, "put", tmp_path, "--name", "models/tiny", "--replace")
-        call(engine, reload_in_place)
+        call(engine, reload)
         assert_serves(engine, step)
         seen.add(identity(engine))
     assert len(seen) == 3
@@ -222,8 +205,8 @@ def test_all_ranks_load_one_step_while_the_trainer_saves(engine, trainer):
     ({"checkpoint": "policy", "step": 7}, "of the steps [1]"),
     ({"checkpoint": "other"}, "0 checkpoints have this name"),
     ({"checkpoint": "policy", "prefix": "actor."}, "prefix 'actor.'"),
-    ({"checkpoint": "policy", "prefix": "model."}, "rejects embed_tokens.weight"),
-    ({"folder": "other"}, "no file other/model.safetensors")])
+    ({"checkpoint": "policy", "prefix": "model.layers."}, "rejects 0.self_attn"),
+    ({"folder": "other"}, "no file 'other/model.safetensors'")])
 def test_a_start_names_the_wrong_option(engine, options, message):
     configure(engine, **options)
     for error in call(engine, error_of_start):
@@ -237,11 +220,10 @@ def test_a_start_names_a_missing_weight(engine, trainer, name):
         assert f"such as {name.replace('k_proj', 'qkv_proj')}" in error
 
 
-@both_reloads
 @pytest.mark.parametrize("fault, message", [
     ("lost", r"step 2\) is lost"), ("frozen", "TimedOut|Unavailable"),
     ("missing", f"{KEYS} is missing"), ("wider", r"is \(128, 512\)")])
-def test_a_step_that_cannot_be_loaded_changes_nothing(engine, trainer, reload, fault, message):
+def test_a_step_that_cannot_be_loaded_changes_nothing(engine, trainer, fault, message):
     before = identity(engine)
     save(trainer, 2, {"missing": without(KEYS),
                       "wider": models.make(2, intermediate_size=512).state_dict()}.get(fault))
@@ -262,38 +244,32 @@ def test_a_step_that_cannot_be_loaded_changes_nothing(engine, trainer, reload, f
     assert_serves(engine, 1)
 
 
-@both_reloads
-def test_a_reload_outlives_the_loss_of_its_step(engine, trainer, reload):
+def test_a_reload_outlives_the_loss_of_its_step(engine, trainer):
     save(trainer, 2)
-    call(engine, reload_with, reload, lambda: CheckpointWriter("policy").delete())
+    call(engine, reload_with, lambda: CheckpointWriter("policy").delete())
     assert_serves(engine, 2)
 
 
-@both_reloads
-def test_no_rank_runs_mixed_weights(engine, trainer, reload):
+def test_a_loaded_model_takes_new_weights_only_in_a_reload(engine):
+    def load_again(worker):
+        from vllm.model_executor.model_loader import get_model_loader
+        with pytest.raises(ValueError, match="call vLLM's reload_weights"):
+            get_model_loader(worker.load_config).load_weights(worker.get_model(), None)
+
+    call(engine, load_again)
+
+
+def test_no_rank_runs_mixed_weights(engine, trainer):
+    """It is the last test, since the engine does not recover."""
     def refuses(worker):
         with pytest.raises(RuntimeError, match="weights are mixed"):
-            worker.get_model().compute_logits(None, None)
+            worker.get_model().compute_logits(None)
         return _weights.identity()
 
     before = identity(engine)
     save(trainer, 2)
-    for each in reload, reload_in_place:
-        with pytest.raises(RuntimeError, match="weights are mixed"):
-            call(engine, reload_with, each, lambda: 1 / 0)
+    with pytest.raises(RuntimeError, match="weights are mixed"):
+        call(engine, reload_with, lambda: 1 / 0)
     assert len({before, *call(engine, refuses)}) == 3
-    with pytest.raises(RuntimeError, match="restart the server"):
-        call(engine, reload_by_iterator)
-    call(engine, reload_in_place)
-    assert_serves(engine, 2)
-
-
-def test_converted_weights_are_not_reloaded_in_place(engine, trainer):
-    def reload_as_quantized(worker):
-        with mock.patch.object(worker.model_runner.model_config, "quantization", "fp8"):
-            worker.reload_weights()
-
-    save(trainer, 2)
-    with pytest.raises(RuntimeError, match="has converted the weights"):
-        call(engine, reload_as_quantized)
-    assert_serves(engine, 1)
+    with pytest.raises(RuntimeError, match="has changed none.*restart the server"):
+        call(engine, reload)

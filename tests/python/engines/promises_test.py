@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Servers of vLLM 0.10.2 follow a trainer with two ranks each, and share pages on two nodes."""
+"""Servers with ObjdConnector and two ranks each follow a trainer, and get the promised pages."""
 import contextlib
 
 import pytest
@@ -11,14 +11,7 @@ from pairs import PREFIX, TOKENS, Node, new_prompt, nodes, serving  # noqa: F401
 
 # Each prefill takes several steps, which end inside pages. The longest request needs every block.
 OPTIONS = ["--max-num-batched-tokens", "150", "--num-gpu-blocks-override", "65",
-           "--scheduler-cls", "oldest.pausing.Scheduler"]
-
-
-def test_the_offloading_connector_names_the_one_to_use():
-    import objd.vllm
-
-    with pytest.raises(ValueError, match="cannot serve vLLM 0.10.2.*or ObjdConnector"):
-        objd.vllm.ObjdOffloadingConnector
+           "--scheduler-cls", "pausing.Scheduler"]
 
 
 class TestTrainerAndTwoRanks:

@@ -17,14 +17,13 @@ import traceback
 
 import psutil
 
-import plain_cpu
+import plain_cpu  # noqa: F401 (before vLLM)
 import support
 
 START_DEADLINE = 600
 ANSWER_DEADLINE = 180
 ON_CPU = ["--dtype", "float32", "--enforce-eager", "--max-num-seqs", "4", "--host", "127.0.0.1",
-          "--enable-prompt-tokens-details", "--block-size", "16",
-          *(["--swap-space", "0"] if plain_cpu.IS_OLDEST else ["--kv-cache-memory-bytes", "64M"])]
+          "--enable-prompt-tokens-details", "--block-size", "16", "--kv-cache-memory-bytes", "64M"]
 ports = itertools.count(8000)  # the network namespace is the run's own
 
 
@@ -62,7 +61,7 @@ def start_fork(command, variables, log):
 class Server:
     """Starts a shell command with further options. Its log is in the new folder."""
 
-    def __init__(self, folder, command, options, *, forks=not plain_cpu.IS_OLDEST, **variables):
+    def __init__(self, folder, command, options, *, forks=True, **variables):
         assert [name for name, link in psutil.net_if_stats().items() if link.isup] == ["lo"], \
             "run this with tests/python/engines/isolated"
         self.folder, self.port = folder, next(ports)
@@ -131,7 +130,7 @@ class Server:
 
     @contextlib.contextmanager
     def paused_before_read(self, prompt, count):
-        """Yields a request whose pages the connector has promised. Needs oldest/pausing.py."""
+        """Yields a request whose pages the connector has promised. Needs pausing.py."""
         (self.folder / "pause").touch()
         try:
             request = self.submit(prompt, count)

@@ -135,6 +135,18 @@ def test_warns_of_a_random_seed_and_of_an_untested_release(configure, monkeypatc
     assert warnings(config).endswith("vLLM 0.36, and this is 0.99.0")
 
 
+@pytest.mark.parametrize("name, flags", [
+    (NEW, {}), (OLD, {}), ("ExampleConnector", {"load_format": "objd"})])
+def test_a_release_before_0_36_is_refused_only_if_it_uses_objd(configure, monkeypatch, name, flags):
+    monkeypatch.setattr(vllm, "__version__", "0.35.2")
+    words = "objd cannot serve vLLM 0.35.2: install vLLM 0.36 or later"
+    with pytest.raises(ValueError, match=words):
+        configure(transfer(name), **flags)
+    with pytest.raises(ValueError, match=words):
+        objd.vllm.ObjdConnector
+    assert configure(transfer("ExampleConnector"))
+
+
 def test_keys_take_all_settings_for_media_but_the_harmless(configure):
     def settings(**media):
         config.model_config.multimodal_config = MultiModalConfig(**media)

@@ -3,26 +3,17 @@
 
 Triton's interpreter runs the small kernels of the model runner for GPUs. Import this before vLLM.
 """
-import importlib.metadata
 import os
 
-IS_OLDEST = importlib.metadata.version("vllm").startswith("0.10.")
-
-if IS_OLDEST:
-    from plain_cpu import oldest
-else:
-    # With an empty CUDA_VISIBLE_DEVICES, vLLM accepts a Triton that has no device.
-    os.environ.update(TRITON_INTERPRET="1", CUDA_VISIBLE_DEVICES="",
-                      VLLM_CPU_OMP_THREADS_BIND="nobind")
+# With an empty CUDA_VISIBLE_DEVICES, vLLM accepts a Triton that has no device.
+os.environ.update(TRITON_INTERPRET="1", CUDA_VISIBLE_DEVICES="", VLLM_CPU_OMP_THREADS_BIND="nobind")
 
 
 def platform():
-    return "plain_cpu.oldest.host.Platform" if IS_OLDEST else "plain_cpu.host.Platform"
+    return "plain_cpu.host.Platform"
 
 
 def register():
-    if IS_OLDEST:
-        return oldest.register()
     from vllm.platforms import PlatformEnum
     from vllm.v1.kv_offload.cpu.platforms.factory import DeviceRuntimeFactory
     DeviceRuntimeFactory.register(PlatformEnum.CPU, "plain_cpu.copies", "Runtime")
