@@ -422,7 +422,8 @@ Lists
 
 	An entry can also be a bucket, *s3://*_BUCKET_/_PREFIX_. Parameters follow a *?* and are joined by *&*:
 	*region=*_REGION_, *endpoint=http*[*s*]*://*_HOST_[:_PORT_][/_PATH_] for servers other than AWS (an IPv6
-	address goes in brackets), *addressing=path* or *virtual*, and *profile=*_NAME_.
+	address goes in brackets), *addressing=path* or *virtual*, and *profile=*_NAME_. objd refuses a user or
+	password in the URL or in an endpoint; the keys go into *s3_credentials_file* or the environment.
 
 	objd uses the folders first, whatever the order of the list, and the bucket when they are full, failing
 	or missing. Nodes with different values of *node_id* can share a bucket and prefix. A node needs the same
