@@ -84,7 +84,7 @@ Variables default_variables(const HostFacts& host) {
                      {"UCX_PROTO_ENABLE", "n"},     {"UCX_SOCKADDR_TLS_PRIORITY", "tcp"},
                      {"UCX_TCP_CM_REUSEADDR", "y"}, {"UCX_TCP_MAX_POLL", "1"},
                      {"UCX_TCP_PUT_ENABLE", "n"},   {"UCX_TCP_CONN_NB", "y"},
-                     {"UCX_USE_MT_MUTEX", "y"}};
+                     {"UCX_USE_MT_MUTEX", "y"},     {"UCX_ALLOC_PRIO", "mmap,heap"}};
   if (host.is_ipv6) defaults["UCX_TCP_AF_PRIO"] = "inet6,inet";
   if (host.ucx_version >= kUcx116) defaults["UCX_TCP_BRIDGE_ENABLE"] = "y";
   return defaults;

@@ -71,6 +71,10 @@ TEST(SettingsPlan, takes_any_existing_interface_for_a_wildcard_address) {
   EXPECT_TRUE(is_ignored("UCX_NET_DEVICES", "mlx5_0:1", facts));
 }
 
+TEST(SettingsPlan, keeps_the_pools_of_ucx_off_huge_pages) {
+  EXPECT_EQ(ucx::plan_settings({}, host(), {}).defaults.at("UCX_ALLOC_PRIO"), "mmap,heap");
+}
+
 TEST(SettingsPlan, follows_the_version_of_ucx) {
   auto facts = host();
   EXPECT_FALSE(ucx::plan_settings({}, facts, {}).defaults.contains("UCX_TCP_BRIDGE_ENABLE"));
