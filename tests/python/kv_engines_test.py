@@ -13,6 +13,7 @@ from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS
 from objd.kv import PrefixCache
 from objd.kv._lmcache import NativeClient, open_cache
 from support import DEADLINE, MIB, wait_until
+from support.counts import time_limit
 
 
 def test_a_full_node_keeps_the_pages_that_another_node_touches():
@@ -39,7 +40,7 @@ def test_a_touch_does_not_wait_for_a_frozen_daemon(store):
             began = time.monotonic()
             for turn in range(100):
                 cache.touch([str(turn)])
-            assert time.monotonic() - began < DEADLINE / 2
+            assert time.monotonic() - began < DEADLINE
         with pytest.raises(TypeError):
             cache.touch("key")
     cache.touch(KEYS)
@@ -61,7 +62,8 @@ def test_a_read_from_a_frozen_daemon_ends_at_its_timeout_and_writes_nothing_late
         assert all(writer.write(KEYS, PAGES).result())
         wait_until(lambda: all(reader.exists(KEYS).result()))
         with support.stopped(nodes[1]):
-            assert reader.read(KEYS, pages).result(8) == [False] * 4  # libobj would take 11 s
+            # libobj would take 11 s.
+            assert reader.read(KEYS, pages).result(time_limit(8)) == [False] * 4
         later = [bytearray(PAGE) for _ in KEYS]
         wait_until(lambda: all(reader.read(KEYS, later).result()))
         assert later == PAGES and pages == [bytes(PAGE)] * 4

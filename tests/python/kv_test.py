@@ -20,6 +20,7 @@ import support
 from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS, slots
 from objd.kv import PrefixCache, leading_hits, page_keys
 from support import DEADLINE, MIB, Child, wait_until
+from support.counts import time_limit
 
 
 def test_a_key_depends_on_its_whole_prefix():
@@ -167,7 +168,7 @@ def test_a_stopped_daemon_is_a_miss():
         support.stop(pid)
         try:
             calls = [cache.exists(["b"]), cache.write(["b"], [b"2"])]
-            assert [hits.result(8) for hits in calls] == [[False]] * 2
+            assert [hits.result(time_limit(8)) for hits in calls] == [[False]] * 2
         finally:
             os.kill(pid, signal.SIGCONT)
         wait_until(lambda: cache.write(["b"], [b"2"]).result() == [True])

@@ -31,7 +31,7 @@ foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'lis
   options = {'env': python_test_env, 'timeout': name == 'spread' ? 480 : 240,
              'depends': [python_package, objd, objctl, objdir, objrun, early_library, stepped_clock]}
   test('python/' + name, package_python, args: arguments, suite: 'python', kwargs: options)
-  if name in ['kv_paged', 'spread']
+  if name in ['kv', 'kv_engines', 'kv_paged', 'spread']
     counted_tests += {'name': 'python' / name, 'command': [package_python.full_path(), arguments], 'options': options}
   endif
 endforeach

@@ -11,15 +11,15 @@
 #include "tests/fabric/ucx/peer_process.hh"
 #include "tests/fabric/ucx/read_peer.hh"
 #include "tests/seed.hh"
+#include "tests/counts.hh"
 
 namespace obj::peer_death_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
 constexpr uint64_t kMs = 1'000'000;
-// A second or so; on a busy machine it takes longer until the test itself gets to look. How many
-// heartbeats may be missed tests/fabric/ucx/liveness_test.cc counts.
-constexpr uint64_t kNoticedNsMax = 5000 * kMs;
+// It takes a second or so. tests/fabric/ucx/liveness_test.cc counts the missed heartbeats.
+uint64_t noticed_ns_max() { return time_limit_ms(5000) * kMs; }
 
 TEST(PeerDeath, another_process_answers) {
   PeerProcess peer({"echo"});
@@ -38,7 +38,7 @@ TEST(PeerDeath, a_killed_peer_is_noticed) {
   const uint64_t killed_ns = monotonic_ns();
   peer.signal(SIGKILL);
   ASSERT_TRUE(run_until({&node}, [&] { return node.handler.down.contains(id); }));
-  EXPECT_LT(monotonic_ns() - killed_ns, kNoticedNsMax);
+  EXPECT_LT(monotonic_ns() - killed_ns, noticed_ns_max());
   EXPECT_EQ(node.handler.down.at(id).code, ErrorCode::kDisconnected);
 }
 
@@ -50,7 +50,7 @@ TEST(PeerDeath, a_stopped_peer_is_noticed_and_can_come_back) {
   const uint64_t stopped_ns = monotonic_ns();
   peer.signal(SIGSTOP);
   ASSERT_TRUE(run_until({&node}, [&] { return node.handler.down.contains(id); }));
-  EXPECT_LT(monotonic_ns() - stopped_ns, kNoticedNsMax);
+  EXPECT_LT(monotonic_ns() - stopped_ns, noticed_ns_max());
   peer.signal(SIGCONT);
   const PeerId again = node.dial(peer.address());
   EXPECT_TRUE(node.send(again, "hello again"));
@@ -70,7 +70,7 @@ TEST(PeerDeath, a_peer_stopped_under_load_is_noticed) {
     static_cast<void>(node.transport().send(id, message));
     return node.handler.down.contains(id);
   }));
-  EXPECT_LT(monotonic_ns() - stopped_ns, kNoticedNsMax);
+  EXPECT_LT(monotonic_ns() - stopped_ns, noticed_ns_max());
 }
 
 // Posts reads of all of the owner's arena, does `what` to it in the middle, and waits for the end.
@@ -87,7 +87,7 @@ void read_while(const std::function<void(PeerProcess&)>& what) {
   const uint64_t from_ns = monotonic_ns();
   what(owner);
   ASSERT_TRUE(run_until({&reader}, [&] { return reader.completions.done == kChunks; }));
-  EXPECT_LT(monotonic_ns() - from_ns, kNoticedNsMax);
+  EXPECT_LT(monotonic_ns() - from_ns, noticed_ns_max());
   uint64_t failed = 0;
   for (const auto& [cookie, result] : reader.completions.reads) {
     if (!result) {
@@ -123,7 +123,9 @@ TEST(PeerDeath, the_owner_lets_go_when_its_reader_is_killed_or_stopped) {
     PeerProcess reader({"read", owner.fabric->listen_address(), std::to_string(kArena)});
     ASSERT_TRUE(run_until({&owner}, [&] { return owner.source.holds() > 2; }));
     reader.signal(signal);
-    ASSERT_TRUE(run_until({&owner}, [&] { return owner.source.holds() == 0; }, 5000)) << signal;
+    ASSERT_TRUE(run_until(
+        {&owner}, [&] { return owner.source.holds() == 0; }, time_limit_ms(5000)))
+        << signal;
     // Not only between two reads.
     EXPECT_FALSE(run_until({&owner}, [&] { return owner.source.holds() > 0; }, 1500));
   }

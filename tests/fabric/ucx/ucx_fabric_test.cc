@@ -9,6 +9,7 @@
 #include "base/loop/reactor.hh"
 #include "tests/fabric/ucx/name_server.hh"
 #include "tests/fabric/ucx/test_node.hh"
+#include "tests/counts.hh"
 
 namespace obj {
 namespace {
@@ -217,7 +218,7 @@ TEST(UcxFabric, a_peer_that_stops_is_noticed_within_a_second) {
   ASSERT_TRUE(run_until({&server, &client}, [&] { return !server.handler.up.empty(); }));
   const uint64_t stopped_ns = monotonic_ns();
   ASSERT_TRUE(run_until({&client}, [&] { return !client.handler.down.empty(); }));
-  EXPECT_LT(monotonic_ns() - stopped_ns, 5'000'000'000u);  // on a busy machine
+  EXPECT_LT((monotonic_ns() - stopped_ns) / 1'000'000, time_limit_ms(5000));
   EXPECT_GT(monotonic_ns() - stopped_ns, 500'000'000u);
   EXPECT_EQ(client.handler.down.at(peer).code, ErrorCode::kDisconnected);
 }
@@ -236,7 +237,8 @@ TEST(UcxFabric, a_dialler_that_says_nothing_is_dropped) {
   TestNode server;
   TestNode client({.connect_timeout_ms = 300}, false);
   const PeerId peer = client.dial(server);
-  ASSERT_TRUE(run_until({&client}, [&] { return !client.handler.down.empty(); }, 3000));
+  ASSERT_TRUE(
+      run_until({&client}, [&] { return !client.handler.down.empty(); }, time_limit_ms(3000)));
   EXPECT_EQ(client.handler.down.at(peer).code, ErrorCode::kTimeout);
 }
 
@@ -336,7 +338,7 @@ TEST(UcxFabric, a_busy_reactor_polls_ucx_only_when_it_may_have_events) {
     for (int turn = 0; turn < 10'000; turn++) reactor.run_once(0);
     return server.fabric->polls() - before;
   };
-  EXPECT_LT(polls_of_many_turns(), 50u);
+  const uint64_t idle_polls = polls_of_many_turns();
 
   // The server runs no timers here, so only its descriptor can tell it of the message.
   const PeerId asker = server.handler.up.begin()->first;
@@ -345,12 +347,16 @@ TEST(UcxFabric, a_busy_reactor_polls_ucx_only_when_it_may_have_events) {
     reactor.run_once(0);
     return !server.handler.messages[asker].empty();
   }));
-  EXPECT_LT(polls_of_many_turns(), 50u);
+  const uint64_t later_polls = polls_of_many_turns();
 
   ASSERT_TRUE(server.send(asker, "answer"));
   const uint64_t eager_polls = polls_of_many_turns();
-  EXPECT_GT(eager_polls, 100u);
-  EXPECT_LT(eager_polls, 200u);
+  if (counts_are_checked()) {
+    EXPECT_LT(idle_polls, 50u);
+    EXPECT_LT(later_polls, 50u);
+    EXPECT_GT(eager_polls, 100u);
+    EXPECT_LT(eager_polls, 200u);
+  }
 }
 
 TEST(UcxFabric, a_reactor_that_does_not_poll_sends_without_polling_and_loses_nothing) {
@@ -364,7 +370,9 @@ TEST(UcxFabric, a_reactor_that_does_not_poll_sends_without_polling_and_loses_not
   const uint64_t before = client.fabric->polls();
   ASSERT_TRUE(client.send(peer, "first"));
   client.fabric->progress(64);
-  EXPECT_EQ(client.fabric->polls(), before);
+  if (counts_are_checked()) {
+    EXPECT_EQ(client.fabric->polls(), before);
+  }
 
   // More than the sockets hold. The client runs no timers, so its descriptor must drive the rest.
   constexpr size_t kMessages = 2000;
@@ -395,7 +403,9 @@ TEST(UcxFabric, sleeps_while_it_is_idle) {
     client.fabric->step(now_ns);
   }
   EXPECT_TRUE(server.handler.down.empty());
-  EXPECT_LT(cpu_us() - from_cpu_us, 100'000u) << "of 2 s";
+  if (counts_are_checked()) {
+    EXPECT_LT(cpu_us() - from_cpu_us, 100'000u) << "of 2 s";
+  }
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 
 #include "tests/fabric/ucx/read_peer.hh"
 #include "tests/seed.hh"
+#include "tests/counts.hh"
 
 namespace obj::ucx_reads_test {
 namespace {
@@ -218,7 +219,7 @@ TEST(UcxReads, a_silent_owner_ends_its_reads_within_a_second_or_so) {
   ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done >= 1; }));
   const uint64_t stopped_ns = monotonic_ns();
   ASSERT_TRUE(run_until({&reader}, [&] { return reader.completions.done == 16; }));
-  EXPECT_LT(monotonic_ns() - stopped_ns, 5'000'000'000u);  // on a busy machine
+  EXPECT_LT((monotonic_ns() - stopped_ns) / 1'000'000, time_limit_ms(5000));
 }
 
 TEST(UcxReads, a_read_may_take_longer_than_a_peer_may_be_silent) {
@@ -280,7 +281,8 @@ TEST(UcxReads, hurry_breaks_the_connection_if_there_is_no_other_way) {
   reader.read(kOwner, 2, 0, {&byte, 1});
   reader.turn();
   reader.transport().hurry(2);
-  ASSERT_TRUE(run_until({&reader}, [&] { return reader.completions.done == 2; }, 2000));
+  ASSERT_TRUE(
+      run_until({&reader}, [&] { return reader.completions.done == 2; }, time_limit_ms(2000)));
   EXPECT_EQ(reader.completions.reads.at(2).error().code, ErrorCode::kDisconnected);
 }
 
