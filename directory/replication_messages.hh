@@ -167,8 +167,18 @@ struct Offer {
   static auto fields(auto& m) { return std::tie(m.id, m.origin, m.guest); }
 };
 
+// Bytes of a copy for a drain have reached its heir, or the heir's storage. The leader passes this
+// on to the draining node if that stops, which cannot see one-sided reads of its memory.
+struct OrderAdvanced {
+  ObjectId id;
+  uint64_t number = 0;
+
+  static auto fields(auto& m) { return std::tie(m.id, m.number); }
+};
+
 // A Vacancy follows the NodeState of a node that takes guests.
-using ToDirectory = std::variant<NodeState, Request, OrderEnded, ListMembers, Vacancy, Offer>;
+using ToDirectory =
+    std::variant<NodeState, Request, OrderEnded, ListMembers, Vacancy, Offer, OrderAdvanced>;
 
 // ---- from the reconciler ------------------------------------------------------------------------
 
@@ -259,6 +269,7 @@ struct Declined {
   static auto fields(auto& m) { return std::tie(m.id, m.origin, m.vacancy, m.has_failed); }
 };
 
-using ToNode = std::variant<Order, Answer, HeirLost, Summary, MemberInfo, GuestOrder, Declined>;
+using ToNode =
+    std::variant<Order, Answer, HeirLost, Summary, MemberInfo, GuestOrder, Declined, OrderAdvanced>;
 
 }  // namespace obj::replication

@@ -237,6 +237,8 @@ class SpillTier {
 
   // Bytes that could be written now, over all stores that work. 0: full or broken.
   virtual uint64_t room_bytes() const = 0;
+  // Grows whenever a disk or bucket has taken bytes of a write(), also amid a large record.
+  virtual uint64_t write_progress() const = 0;
 
   // Shows the records that may be removed, the coldest first, until the visitor returns false.
   using Candidates = std::function<void(const std::function<bool(const SpillPlace&)>&)>;

@@ -267,6 +267,12 @@ Result<SpillPlace> TierChain::place(const SharedPlace& shared) const {
   return std::unexpected(Error{ErrorCode::kNotFound, 0, "shared storage: not of this node"});
 }
 
+uint64_t TierChain::write_progress() const {
+  uint64_t sum = 0;
+  for (const Entry& entry : entries_) sum += entry.link.tier->write_progress();
+  return sum;
+}
+
 uint64_t TierChain::room_bytes() const {
   uint64_t sum = 0;
   for (const Entry& entry : entries_) sum += entry.link.tier->room_bytes();

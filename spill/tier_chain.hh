@@ -55,6 +55,7 @@ class TierChain : public DrivenTier {
   std::optional<SharedPlace> shared_place(const SpillPlace& place) const override;
   Result<SpillPlace> place(const SharedPlace& shared) const override;
   uint64_t room_bytes() const override;
+  uint64_t write_progress() const override;
 
  private:
   // Hears what one tier completes.

@@ -47,6 +47,7 @@ class PromptTier : public SpillTier {
   void restore(std::span<const RestoreOrder>) override {}
   void read_ranges(std::span<const RangeOrder>) override {}
   void remove(const SpillPlace&) override {}
+  uint64_t write_progress() const override { return end_; }
   std::string url(const SpillPlace&) const override { return {}; }
   Result<SpillPlace> place(std::string_view) const override { return SpillPlace{}; }
   std::optional<SharedPlace> shared_place(const SpillPlace&) const override { return {}; }

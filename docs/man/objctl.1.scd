@@ -283,8 +283,8 @@ These options may come before or after the command.
 	The command fails if the other nodes lack room or storage, if a record is damaged, or if another node has put
 	different bytes under an object's id. The message names the object. Nothing is lost, the other nodes release the
 	copies that they took, and the node takes puts again.
-	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain, but a crash of objd does not. A stop of objd continues it for
-	_stop_timeout_s_, and erases the objects that other nodes confirm.
+	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain, but a crash of objd does not. A stop of objd continues it until
+	no bytes have moved for _stop_timeout_s_, and erases the objects that other nodes confirm.
 
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
 	cluster's only directory or one of several.

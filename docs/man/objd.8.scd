@@ -119,9 +119,9 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *SIGTERM*, *SIGINT*
 	Shut down cleanly. In a cluster, objd refuses puts and hands the objects that its storage will not keep to
-	other nodes, for up to *stop_timeout_s*. Its directory, if it leads, serves other stopping nodes within that time.
+	other nodes, until no bytes have moved for *stop_timeout_s*. Its directory, if it leads, serves other stopping nodes by the same rule.
 	It then disconnects its clients, and releases its socket and shared
-	memory. It also writes the kept objects, or what *drain_to_disk* says, to storage, which can take minutes.
+	memory. It also writes the kept objects, or what *drain_to_disk* says, to storage, and gives that up if storage takes no bytes for 10 minutes.
 	A second signal, at least one second later, ends both at once, and the log says how many objects are lost.
 	It names each lost kept object as stop_loses_object: up to 100,000, or 1,000 outside a cluster or with a timeout of 0.
 	stop_may_lose_object names one with other replicas, if no leader has said whether those live.
@@ -135,7 +135,8 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 # EXIT STATUS
 
 *0*
-	Clean shutdown.
+	Clean shutdown. That includes a node that drops its own kept objects because it has no storage for them, and either is
+	alone, is the last of its cluster, or is set to hand nothing on.
 
 *1*
 	objd could not start. The reason is on standard error and in the log. Commonly another objd uses the
@@ -146,8 +147,9 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 	The options or the configuration file are wrong.
 
 *3*
-	objd has shut down, and had the only copies of kept objects that were put on other nodes. The log names
-	them first, and *objctl ls --cluster --lost* lists them.
+	objd has shut down, and has given up on kept objects that it was to store or to hand on (stop_gives_up). Or it had
+	the only copies of kept objects that were put on other nodes (stop_loses_objects). The log names them, and in a cluster
+	*objctl ls --cluster --lost* lists them. systemd shows the unit as failed; *systemctl restart* starts it all the same.
 
 # LOG
 

@@ -312,7 +312,8 @@ Lists
 	neither gives nor takes, not even when it stops. Default: on.
 
 *stop_timeout_s* = _SECONDS_
-	How long a stopping node hands objects to other nodes, up to a day. It offers the objects in memory that
+	How long a stopping node goes on without progress, up to a day. The time counts from the last bytes that another node or its
+	storage has taken, also amid a large object. It offers other nodes the objects in memory that
 	its storage will not keep: kept ones first, and then others while free memory lasts. For kept ones it waits
 	for an absent leader or a silent node, but not for room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
 	time, and at least 3 s, to erase what other nodes confirm. A reload applies a change. Default: 20.

@@ -129,7 +129,7 @@ the file, and the file overrides the default.
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	Shut down cleanly, with exit status 0. A leader first serves the nodes that are stopping too, for up to 20 s.
+	Shut down cleanly, with exit status 0. A leader first serves the nodes that are stopping too, until none has handed bytes on for 20 s.
 	A second signal, at least one second later, ends that.
 
 *SIGHUP*

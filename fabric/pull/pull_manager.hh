@@ -235,6 +235,10 @@ class PullManager final : private PullListener {
     const WantedObject* const object = objects_.find(id);
     return object != nullptr ? runner_.last_cause(object->pull) : nullptr;
   }
+  PullProgress progress(const ObjectId& id) const {
+    const WantedObject* const object = objects_.find(id);
+    return object != nullptr ? runner_.progress(object->pull) : PullProgress{};
+  }
   // REQUIRES: it has a pull.
   const ObjectShape& pulled_shape(const WantedObject& object) const {
     return runner_.shape(object.pull);

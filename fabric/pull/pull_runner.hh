@@ -100,6 +100,20 @@ struct TransferDescription {
   const char* waits_for;  // "memory", "source", "restore", "bytes", "drain"
 };
 
+// How far a pull has come.
+struct PullProgress {
+  uint64_t arrived_bytes = 0;  // in whole chunks
+  uint64_t arriving_ns = 0;    // when bytes last came from a node at which its reads wait
+
+  // Returns true if `later` is ahead in either way.
+  bool raise_to(const PullProgress& later) {
+    const bool is_ahead = later.arrived_bytes > arrived_bytes || later.arriving_ns > arriving_ns;
+    arrived_bytes = std::max(arrived_bytes, later.arrived_bytes);
+    arriving_ns = std::max(arriving_ns, later.arriving_ns);
+    return is_ahead;
+  }
+};
+
 // Where a completed read or check went.
 struct CompletedPart {
   SourceNode node;
@@ -175,6 +189,20 @@ class PullRunner {
   const PullFailure* last_cause(PullKey key) const {
     const RunningPull* const found = running_.find(key);
     return found != nullptr && found->pull != nullptr ? &found->pull->last_cause() : nullptr;
+  }
+  // A single read has none until it ends. The key may be stale.
+  PullProgress progress(PullKey key) const {
+    const RunningPull* const found = running_.find(key);
+    if (found == nullptr || found->pull == nullptr) return {};
+    const Pull& pull = *found->pull;
+    PullProgress progress{found->shape.transfer_bytes - pull.missing_bytes() -
+                          pull.in_flight_bytes()};
+    for (const PullSource& each : pull.sources()) {
+      if (each.reads_in_flight == 0) continue;
+      progress.arriving_ns = failed_paths_.quiet_since_ns(
+          each.source.node.node, each.source.is_record(), progress.arriving_ns);
+    }
+    return progress;
   }
   // Its only read is posted, and nothing has gone wrong so far. The key may be stale.
   bool is_single_read(PullKey key) const {

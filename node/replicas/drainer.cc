@@ -29,7 +29,10 @@ constexpr uint64_t kDrainWindowBytes = uint64_t{256} << 20;
 constexpr uint64_t kDisconnectedDrainNs = 10'000'000'000;
 // The leader knows the room of a node with this delay.
 constexpr uint64_t kStaleRoomNs = 300'000'000;
-// A stop gives up on optional objects when none has left for so long, beyond 10 MB/s for one.
+// Of one object. The bytes of further tries are no progress, or a copy that always breaks off would
+// keep a stop from ending.
+constexpr size_t kAdvancingOrdersMax = 4;
+// A stop gives up on optional objects when none has advanced for so long, beyond 10 MB/s for one.
 constexpr uint64_t kOptionalNs = 2'000'000'000;
 constexpr uint64_t kOptionalNsEachByte = 100;
 
@@ -102,6 +105,8 @@ void Drainer::start_over() {
   if (!is_running()) return;
   forget_objects();
   status_ = {.stage = DrainStatus::Stage::kRunning};
+  is_alone_ = false;
+  secured_ = 0;
   copied_ = 0;
   copied_before_ = UINT64_MAX;
   if (is_leaving()) {
@@ -139,7 +144,17 @@ void Drainer::on_answer(const replication::Answer& answer) {
   close(item.id, true);
 }
 
+void Drainer::on_advanced(const replication::OrderAdvanced& advanced) {
+  if (!open_.contains(advanced.id)) return;
+  std::set<uint64_t>& orders = advanced_orders_[advanced.id];
+  if (orders.size() < kAdvancingOrdersMax) orders.insert(advanced.number);
+  if (orders.contains(advanced.number)) handed_on_ns_ = progress_ns_ = timer_.now_ns();
+}
+
 void Drainer::note_secured(const Item& item, const replication::Answer& answer) {
+  if (++secured_ > secured_most_ || answer.is_copied) handed_on_ns_ = timer_.now_ns();
+  secured_most_ = std::max(secured_most_, secured_);
+  advanced_orders_.erase(item.id);
   if (answer.possible < answer.wanted) status_.short_objects++;
   if (answer.is_copied && item.is_droppable) copied_++;
   if (answer.is_copied && stop_.makes_guests) link_.giver().count_given(item.bytes);
@@ -207,8 +222,8 @@ void Drainer::check(uint64_t now_ns) {
   if (is_leaving()) {
     if (open_.empty() || !has_only_spare_guests()) return;
     const uint64_t transfer_ns = open_bytes_ / open_.size() * kOptionalNsEachByte;
-    if (now_ns >= std::min(progress_ns_ + kOptionalNs + transfer_ns, stop_.cache_until_ns))
-      give_up();
+    const bool is_late = now_ns - std::min(now_ns, handed_on_ns_) >= stop_.cache_patience_ns;
+    if (is_late || now_ns >= progress_ns_ + kOptionalNs + transfer_ns) give_up();
   } else if (now_ns - std::min(now_ns, connected_ns_) >= kDisconnectedDrainNs) {
     stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
@@ -449,7 +464,9 @@ void Drainer::forget_objects() {
 
 // ---- a stop -------------------------------------------------------------------------------------
 
-void Drainer::leave(StopTerms terms) {
+void Drainer::leave(StopTerms terms, uint64_t now_ns) {
+  handed_on_ns_ = now_ns;
+  secured_most_ = 0;
   stop_ = std::move(terms);
   may_evict_ = may_evict_ && is_running();
   status_.stage = DrainStatus::Stage::kRunning;
@@ -496,6 +513,7 @@ void Drainer::on_refused_stop(Item item, const replication::Answer& answer) {
   if (answer.code != AnswerCode::kTooFewNodes) return;
   optional_.clear();
   if (!item.is_optional) queue_.clear();
+  is_alone_ = is_alone_ || !item.is_optional;
 }
 
 void Drainer::give_up() {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -47,10 +48,10 @@ struct StopTerms {
 
   std::function<Need(const ObjectId& id, bool is_kept)> need_of{};
   // All objects follow the rules of the pool. Otherwise only cache objects are guests, and those
-  // that find no free memory before `cache_until_ns` end with the node.
+  // that find no free memory within `cache_patience_ns` after handed_on_ns() end with the node.
   bool makes_guests = false;
   bool has_lasting_records = true;
-  uint64_t cache_until_ns = kForeverNs;
+  uint64_t cache_patience_ns = kForeverNs;
 };
 
 // Lifetime: the constructor's arguments must outlive it. `timer` must call step().
@@ -74,11 +75,15 @@ class Drainer {
   const DrainStatus& status() const { return status_; }
 
   // The node stops. From now on the drain neither fails nor completes, and takes nothing back.
-  void leave(StopTerms terms);
+  void leave(StopTerms terms, uint64_t now_ns);
   // The object has come, or its need has changed.
   void consider(const ObjectId& id);
   // An object may still leave.
   bool is_busy() const;
+  // When bytes have last reached another node, or the stop began. Repetitions do not count.
+  uint64_t handed_on_ns() const { return handed_on_ns_; }
+  // The leader has said that no other node takes objects, or will soon.
+  bool is_alone() const { return is_alone_; }
   bool is_secured(const ObjectId& id) const;
   // Returns each primary that other nodes have confirmed, or that ends with the node.
   std::optional<ObjectId> take_erasable();
@@ -86,6 +91,7 @@ class Drainer {
   void end();
 
   void on_answer(const replication::Answer& answer);
+  void on_advanced(const replication::OrderAdvanced& advanced);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
   void on_new_session();
@@ -159,7 +165,12 @@ class Drainer {
   uint64_t connected_ns_ = 0;            // when the directory was last reachable
   std::optional<uint32_t> list_cursor_;  // a stop lists a part in each turn, to keep its lease
   std::vector<ObjectId> erasable_;
-  uint64_t progress_ns_ = 0;
+  uint64_t progress_ns_ = 0;  // the wait of optional objects counts from here
+  uint64_t handed_on_ns_ = 0;
+  uint64_t secured_ = 0;                                    // objects, since the last start_over()
+  uint64_t secured_most_ = 0;                               // in any round of the stop
+  std::map<ObjectId, std::set<uint64_t>> advanced_orders_;  // their numbers
+  bool is_alone_ = false;
   bool has_had_session_ = false;
   uint64_t rejoining_until_ns_ = 0;  // other nodes may be on their way back to the leader
   bool is_paused_ = false;           // until the next check

@@ -29,10 +29,11 @@ NodeStop::NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored,
       stored_(stored),
       is_after_drain_(drainer_.status().stage == DrainStatus::Stage::kDrained),
       is_drain_(parts.is_draining() || stored.is_ephemeral),
-      deadline_ns_(now_ns + std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000),
+      timeout_ns_(std::max(timeout_ms, is_after_drain_ ? kEraseMsMin : 0) * 1'000'000),
       log_wait_ns_(now_ns + kQuietWaitNs),
-      stall_ns_((deadline_ns_ - now_ns) / 4),
-      hands_on_(deadline_ns_ > now_ns && (is_drain_ || objects.replication.giver().is_on())) {
+      stall_ns_(timeout_ns_ / 4),
+      hands_on_(timeout_ns_ > 0 && (is_drain_ || objects.replication.giver().is_on())),
+      stored_ns_(now_ns) {
   objects_.replication.close();
   if (!hands_on_) return;
   parts_.store.listeners().add(*this);
@@ -40,7 +41,8 @@ NodeStop::NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored,
                   .makes_guests = !is_drain_,
                   .has_lasting_records = !stored.is_ephemeral,
                   // The rest of the time is for erasing their records.
-                  .cache_until_ns = is_drain_ ? deadline_ns_ - stall_ns_ : kForeverNs});
+                  .cache_patience_ns = is_drain_ ? timeout_ns_ - stall_ns_ : kForeverNs},
+                 now_ns);
 }
 
 // ---- where each object goes ---------------------------------------------------------------------
@@ -64,10 +66,14 @@ bool NodeStop::store(const ObjectId& id) {
   const bool is_unwanted =
       has_storage_failed_ || storage->room_bytes() == 0 || (is_guest && !stores_guests_);
   if (is_unwanted && !object->is_being_spilled) return false;
-  if (writes_++ == 0) written_ns_ = parts_.timers.now_ns();
+  if (writes_++ == 0) {
+    written_ns_ = parts_.timers.now_ns();
+    write_progress_ = storage->write_progress();
+  }
   storage->spiller().request(id, [this, id](const Result<void>& result, const std::string&) {
     writes_--;
     written_ns_ = parts_.timers.now_ns();
+    if (result) stored_ns_ = written_ns_;
     if (result || result.error().code == ErrorCode::kCancelled) return;
     has_storage_failed_ = true;
     changed_.push_back(id);
@@ -80,7 +86,10 @@ void NodeStop::watch_storage(uint64_t now_ns) {
   if (!objects_.replication.is_connected() && !std::exchange(stores_guests_, true)) {
     drainer_.start_over();
   }
-  if (writes_ == 0 || now_ns < written_ns_ + stall_ns_) return;
+  if (writes_ == 0) return;
+  const uint64_t progress = parts_.storage->write_progress();
+  if (progress != std::exchange(write_progress_, progress)) stored_ns_ = written_ns_ = now_ns;
+  if (now_ns < written_ns_ + stall_ns_) return;
   if (!std::exchange(has_storage_stalled_, true)) drainer_.start_over();
 }
 
@@ -91,11 +100,15 @@ void NodeStop::on_sealed(const Placement& object) {
 
 // ---- the end ------------------------------------------------------------------------------------
 
+uint64_t NodeStop::deadline_ns() const {
+  return std::max(stored_ns_, drainer_.handed_on_ns()) + timeout_ns_;
+}
+
 bool NodeStop::is_handing_on(uint64_t now_ns) {
   if (objects_.membership.is_opening()) return true;  // a put that has succeeded awaits its answer
-  if (now_ns >= deadline_ns_) return false;
-  for (const ObjectId& id : std::exchange(changed_, {})) drainer_.consider(id);
   watch_storage(now_ns);
+  if (now_ns >= deadline_ns()) return false;
+  for (const ObjectId& id : std::exchange(changed_, {})) drainer_.consider(id);
   if (!waits()) {
     constexpr size_t kErasedAtOnce = 16'384;
     if (erase_secured(kErasedAtOnce)) return may_erased_return();

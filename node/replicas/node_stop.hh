@@ -29,17 +29,21 @@ struct StoredAtStop {
 // Threads:  the reactor thread.
 class NodeStop : private StoreListener {
  public:
-  // From now on the node takes no puts and no copies.
+  // From now on the node takes no puts and no copies. The timeout counts from the last bytes that
+  // another node or storage has taken.
   NodeStop(NodeParts& parts, ClusterParts& objects, StoredAtStop stored, uint64_t timeout_ms,
            uint64_t now_ns);
   NodeStop(const NodeStop&) = delete;
   NodeStop& operator=(const NodeStop&) = delete;
   ~NodeStop() override { parts_.store.listeners().remove(*this); }
 
-  // Other nodes must be able to read this one meanwhile. It ends by deadline_ns().
+  // Other nodes must be able to read this one meanwhile. It ends by deadline_ns(), which
+  // progress moves.
   [[nodiscard]] bool is_handing_on(uint64_t now_ns);
   void end_handing_on();
-  [[nodiscard]] uint64_t deadline_ns() const { return deadline_ns_; }
+  [[nodiscard]] uint64_t deadline_ns() const;
+  // The node was to hand its kept objects on, and the cluster has or may have a node for them.
+  [[nodiscard]] bool had_takers() const { return hands_on_ && !drainer_.is_alone(); }
   // A drain was complete when the stop began.
   [[nodiscard]] bool is_after_drain() const { return is_after_drain_; }
 
@@ -66,14 +70,16 @@ class NodeStop : private StoreListener {
   const StoredAtStop stored_;
   const bool is_after_drain_;
   const bool is_drain_;  // all objects leave, whatever the pool's rules
-  const uint64_t deadline_ns_;
+  const uint64_t timeout_ns_;
   uint64_t log_wait_ns_;
-  const uint64_t stall_ns_;  // storage hangs if no write ends for so long
+  const uint64_t stall_ns_;  // storage hangs if it takes no bytes for so long
   const bool hands_on_;
   std::vector<ObjectId> changed_;  // the drainer has yet to consider them
 
   uint64_t writes_ = 0;      // that have not ended
-  uint64_t written_ns_ = 0;  // when the last one ended, or the first began
+  uint64_t written_ns_ = 0;  // when one last advanced or ended, or the first began
+  uint64_t stored_ns_;       // when one last advanced, or the stop began
+  uint64_t write_progress_ = 0;
   bool stores_guests_ = false;
   bool has_storage_failed_ = false;
   bool has_storage_stalled_ = false;

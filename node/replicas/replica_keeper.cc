@@ -21,6 +21,9 @@ using replication::Reply;
 
 namespace {
 
+// Well below the shortest stop_timeout_s. A copy that takes less time costs no message.
+constexpr uint64_t kTellAdvancesNs = 250'000'000;
+
 Reply reply_for(session::Outcome outcome) {
   using enum session::Outcome;
   if (outcome == kDamaged) return Reply::kDamaged;
@@ -137,7 +140,10 @@ uint64_t ReplicaKeeper::unplaced_bytes() const {
 void ReplicaKeeper::start_pull(const Fetch& fetch) {
   const replication::Order& order = fetch.order;
   check_timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
-  pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
+  watch_advances(order);
+  Fetch& started = pulls_.emplace(order.id, fetch).first->second;
+  started.is_pulled = true;
+  started.told.arriving_ns = now_ns();
   const bool is_awaited = order.action == Action::kKeepForPut || order.is_urgent;
   parts_.gets->fetch_replica(
       order.id, is_awaited ? PullClass::kWait : PullClass::kPrefetch,
@@ -203,6 +209,8 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
 }
 
 void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
+  if (order.action == Action::kKeepForDrain) storing_.emplace(order.number, order.id);
+  watch_advances(order);
   parts_.storage->spiller().request(
       order.id, [this, order, is_unreported, since = forgotten_](const Result<void>& result,
                                                                  const std::string& why) {
@@ -210,6 +218,7 @@ void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
         const bool is_stored = record != nullptr && record->copy.origin == order.origin;
         if (is_unreported) settle_promotion(order, is_stored);
         if (since != forgotten_) return;
+        storing_.erase(order.number);
         if (is_stored) return reply(order, Reply::kDone);
         const bool is_full = !result && result.error().code == ErrorCode::kLimit;
         reply(order, is_full ? Reply::kNoRoom : Reply::kFailed,
@@ -267,7 +276,35 @@ void ReplicaKeeper::set_draining(bool is_draining) {
 
 void ReplicaKeeper::forget_orders() {
   forgotten_++;
+  storing_.clear();
   while (!pulls_.empty()) stop_pull(pulls_.begin()->first);
+}
+
+void ReplicaKeeper::watch_advances(const replication::Order& order) {
+  if (order.action == Action::kKeepForDrain) advance_timer_.fire_by(now_ns() + kTellAdvancesNs);
+}
+
+// Storage works for an order that awaits its record, or the memory that a write will free.
+void ReplicaKeeper::tell_advances() {
+  const uint64_t progress = parts_.storage != nullptr ? parts_.storage->write_progress() : 0;
+  const bool has_written = progress != std::exchange(write_progress_, progress);
+  for (auto& [id, fetch] : pulls_) {
+    if (fetch.order.action != Action::kKeepForDrain) continue;
+    watch_advances(fetch.order);
+    const bool has_arrived = fetch.told.raise_to(driver_.pulls().progress(id));
+    if (has_arrived) advanced_ns_ = now_ns();
+    if (has_arrived || (has_written && !has_memory(id)))
+      link_.send(replication::OrderAdvanced{id, fetch.order.number});
+  }
+  if (storing_.empty()) return;
+  advance_timer_.fire_by(now_ns() + kTellAdvancesNs);
+  if (!has_written) return;
+  for (const auto& [number, id] : storing_) link_.send(replication::OrderAdvanced{id, number});
+}
+
+bool ReplicaKeeper::has_memory(const ObjectId& id) const {
+  const auto info = parts_.store.look_up(id);
+  return info && info->creator > kClientSessionMax;
 }
 
 void ReplicaKeeper::check_pulls() {
@@ -293,13 +330,14 @@ void ReplicaKeeper::check_pulls() {
 bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
   constexpr uint64_t kIdleNs = 3'000'000'000;
   constexpr uint64_t kBusyNs = 120'000'000'000;
-  const ObjectId& id = fetch.order.id;
-  const auto info = parts_.store.look_up(id);
-  const bool has_memory = info && info->creator > kClientSessionMax;
+  const bool is_granted = has_memory(fetch.order.id);
   const bool is_behind_others = has_pulled && fetch.order.action != Action::kKeepForPut;
   const bool waits_for_spill = parts_.store.ledger().being_spilled.objects > 0;
-  if (has_memory) fetch.granted_ns = now_ns();
-  if (has_memory || is_behind_others || waits_for_spill) fetch.busy_ns = now_ns();
+  if (is_granted) fetch.granted_ns = now_ns();
+  // On a slow link, the copies of a drain may wait for each other for any time.
+  if (fetch.order.action == Action::kKeepForDrain)
+    fetch.granted_ns = std::max(fetch.granted_ns, advanced_ns_);
+  if (is_granted || is_behind_others || waits_for_spill) fetch.busy_ns = now_ns();
   return now_ns() >= fetch.busy_ns + kIdleNs || now_ns() >= fetch.granted_ns + kBusyNs;
 }
 

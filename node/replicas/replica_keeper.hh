@@ -58,6 +58,7 @@ class ReplicaKeeper {
     replication::Guest guest{};
     uint64_t ordered_ns = 0;
     bool is_pulled = false;
+    PullProgress told{};  // at the last tell_advances()
   };
 
   void keep(const replication::Order& order);
@@ -72,6 +73,9 @@ class ReplicaKeeper {
   replication::Reply demote(ObjectRef ref);
   void report(const Placement& copy);
   uint64_t now_ns() const { return parts_.timers.now_ns(); }
+  void watch_advances(const replication::Order& order);
+  void tell_advances();
+  bool has_memory(const ObjectId& id) const;
   void check_pulls();
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
   void stop_pull(const ObjectId& id);
@@ -84,6 +88,10 @@ class ReplicaKeeper {
   PutDigests& digests_;
   bool is_draining_ = false;
   std::map<ObjectId, Fetch> pulls_;
+  std::map<uint64_t, ObjectId> storing_;  // by number: the orders for drains that await a record
+  Timer advance_timer_{parts_.timers, [this](uint64_t /*now_ns*/) { tell_advances(); }};
+  uint64_t write_progress_ = 0;  // of storage, at the last tell_advances()
+  uint64_t advanced_ns_ = 0;     // when bytes for a drain have last arrived
   Timer check_timer_;
   uint64_t pulled_bytes_ = 0;  // at the last check
   uint64_t forgotten_ = 0;     // how often; work for an order that was forgotten sends no reply

@@ -122,6 +122,7 @@ class Replication : private directory::TopicListener {
   void take(const replication::GuestOrder& order) { keeper_.on_order(order); }
   void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);
+  void take(const replication::OrderAdvanced& advanced) { drainer_.on_advanced(advanced); }
   void take(const replication::HeirLost&) { drainer_.start_over(); }
   void take(const replication::Summary& summary) { summary_ = summary; }
   void take(const replication::MemberInfo& member);

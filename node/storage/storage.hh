@@ -234,6 +234,7 @@ class Storage : public SpillCompletions, private ChangeListener {
   void drop_record(const ObjectId& id);
   // What storage can take of kept objects, for which cache records make way. 0 while it is broken.
   uint64_t room_bytes() const;
+  uint64_t write_progress() const { return tier_.write_progress(); }
   // False: a spill directory or bucket is away, and its records are unknown.
   bool are_all_open() const { return !lacks_a_store_ && tier_.are_all_open(); }
 

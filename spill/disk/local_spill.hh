@@ -92,6 +92,7 @@ class LocalSpill : public DrivenTier {
   std::optional<SharedPlace> shared_place(const SpillPlace& place) const override;
   Result<SpillPlace> place(const SharedPlace& shared) const override;
   uint64_t room_bytes() const override;
+  uint64_t write_progress() const override { return writer_.progress(); }
   std::vector<size_t> choose_victims(uint64_t payload_bytes, const Candidates& candidates) override;
 
   SpillStatus status() const override;

@@ -529,6 +529,7 @@ uint64_t SpillWriter::add(std::unique_ptr<Group> group) {
 void SpillWriter::on_work_done(uint64_t tag, const Result<void>& result) {
   Group& group = *groups_[tag];
   group.pending--;
+  if (result) progress_++;
   if (!result && !group.error) group.error = result.error();
   if (group.pending == 0 && group.is_posted) end(tag);
 }

@@ -53,6 +53,8 @@ class SpillWriter : public DiskTask, public CommitListener {
   // That directory is no more. REQUIRES: nothing is being written there.
   void forget(uint16_t store);
   bool is_idle() const { return waiting() == 0 && groups_in_flight_ == 0 && failed_.empty(); }
+  // Pieces and groups that the disks have taken.
+  uint64_t progress() const { return progress_; }
 
   void on_work_done(uint64_t tag, const Result<void>& result) override;
   void on_committed(uint16_t store, const CommitGroup& group, const Result<void>& result) override;
@@ -166,6 +168,7 @@ class SpillWriter : public DiskTask, public CommitListener {
   uint32_t groups_in_flight_ = 0;  // being written, or not durable yet
   size_t next_store_ = 0;          // who is asked first among equals
   std::vector<Failure> failed_;
+  uint64_t progress_ = 0;
   std::vector<Item> retries_;                    // queued again at the next step
   std::unordered_map<SpillCookie, Pair> pairs_;  // of orders that are to have two copies
   // Copies that are durable while the other is not: their place in pairs_, by its value.

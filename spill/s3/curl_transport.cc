@@ -169,6 +169,7 @@ struct CurlTransport::Exchange {
         copy_at(exchange.request.body, exchange.sent_bytes, bytes,
                 [&](size_t at, auto from) { std::memcpy(data + at, from.data(), from.size()); });
     exchange.sent_bytes += taken;
+    if (exchange.request.sent_bytes) *exchange.request.sent_bytes += taken;
     exchange.bytes_moved += taken;
     return taken;
   }

@@ -2,8 +2,10 @@
 // spill/s3/http.hh -- seam: HTTP requests and their answers. libcurl, or a test's server in memory.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -13,6 +15,9 @@
 
 namespace obj::s3 {
 
+// The transport adds to it from any thread. It orders nothing else.
+using ByteCounter = std::shared_ptr<std::atomic<uint64_t>>;
+
 // As it goes over the wire: encoded and signed.
 struct HttpRequest {
   std::string method;
@@ -21,8 +26,9 @@ struct HttpRequest {
   std::vector<std::span<const std::byte>> body;  // sent one after another
   // Where the body of a successful answer goes, one after another. Empty: into HttpAnswer::text.
   std::vector<std::span<std::byte>> into;
-  uint64_t patience_ns = 0;    // for the whole of it
-  bool may_be_silent = false;  // so long; else only for half a minute at a time
+  uint64_t patience_ns = 0;          // for the whole of it
+  bool may_be_silent = false;        // so long; else only for half a minute at a time
+  ByteCounter sent_bytes = nullptr;  // of the body; null: nobody counts them
 };
 
 struct HttpAnswer {

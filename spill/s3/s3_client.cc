@@ -161,6 +161,7 @@ void S3Client::start(Cookie cookie, Job& job) {
                    .patience_ns = options_.patience_ns + bytes_moved(job.request) * 1'000'000'000 /
                                                              options_.least_bytes_per_s,
                    .may_be_silent = job.request.is_slow};
+  if (job.tries == 0) http.sent_bytes = job.request.sent_bytes;
   if (job.request.is_slow) http.patience_ns += kSlowNs;
   if (job.request.is_question) http.patience_ns = kQuestionNs;
   if (!signed_request.query.empty()) http.url += '?' + canonical_query(signed_request.query);

@@ -34,6 +34,7 @@ struct S3Request {
   std::vector<std::span<std::byte>> into = {};
   bool is_slow = false;      // the server may work for minutes before it answers
   bool is_question = false;  // whether the server answers: one try, and also while suspended
+  ByteCounter sent_bytes = nullptr;  // of the body, in the first try
 
   // False if a document names `whole_key` and that is another key. Servers may leave it empty.
   bool matches_key(std::string_view whole_key) const {

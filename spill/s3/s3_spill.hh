@@ -85,6 +85,7 @@ class S3Spill : public DrivenTier {
   std::optional<SharedPlace> shared_place(const SpillPlace& place) const override;
   Result<SpillPlace> place(const SharedPlace& shared) const override;
   uint64_t room_bytes() const override;
+  uint64_t write_progress() const override { return writer_.progress(); }
 
  private:
   S3Spill(const S3SpillOptions& options, AwsSettings settings,

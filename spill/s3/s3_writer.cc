@@ -163,6 +163,7 @@ void S3Writer::send(SegmentNumber number, Upload& upload) {
     request.query["uploads"] = "";
   } else {
     request.body = upload.slice(0, upload.size_bytes());
+    request.sent_bytes = sent_bytes_;
   }
   upload.pending = 1;
   client_.post(std::move(request), *this, tag_of(number, 0));
@@ -181,6 +182,7 @@ void S3Writer::send_parts(SegmentNumber number, Upload& upload) {
     S3Request request{.method = "PUT", .key = to_text(upload.name)};
     request.query = {{"partNumber", std::to_string(part + 1)}, {"uploadId", upload.upload_id}};
     request.body = upload.slice(begin, part_bytes);
+    request.sent_bytes = sent_bytes_;
     upload.parts.push_back(client_.post(std::move(request), *this, tag_of(number, part + 1)));
   }
 }
@@ -223,6 +225,7 @@ void S3Writer::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
   const uint64_t part = tag >> 32;
   Upload& upload = *uploads_.at(number);
   upload.pending--;
+  if (answer) successes_++;
   if (!answer && !upload.error) {
     upload.error = answer.error();
     for (const uint64_t each : upload.parts) client_.cancel(each);

@@ -61,6 +61,8 @@ class S3Writer : public S3Listener {
   // False for a while after a failure, which grows from 1 s to 1 min: others may take the writes.
   bool is_working() const { return !failure_ || now_ns_ >= retry_ns_; }
   const SpillCounts& counts() const { return counts_; }
+  // A request that was repeated counts only when it succeeds.
+  uint64_t progress() const { return *sent_bytes_ + successes_; }
 
   void on_s3_doubt(uint64_t tag) override;
   void on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) override;
@@ -129,6 +131,8 @@ class S3Writer : public S3Listener {
   uint64_t backoff_ns_ = 0;
   uint64_t now_ns_ = 0;
   SpillCounts counts_;
+  const ByteCounter sent_bytes_ = std::make_shared<std::atomic<uint64_t>>(0);
+  uint64_t successes_ = 0;  // of requests
 };
 
 }  // namespace obj::s3

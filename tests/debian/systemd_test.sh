@@ -3,7 +3,7 @@
 # systemd_test.sh -- the services stay up, and say what is wrong, under a real systemd
 #
 # It copies a staged installation into a bare system, and boots that with a private network. Run it
-# as root, from the source tree. It appends its results to $CI_RESULTS. The tier "systemd" calls it.
+# as root, from the source tree. It appends its results to $CI_RESULTS. ci/parts/systemd calls it.
 # Usage: systemd_test.sh STAGE ROOT
 # shellcheck disable=SC2016,SC2317 # the container expands quoted commands; check calls functions by name
 set -euo pipefail

@@ -167,6 +167,8 @@ class FakeTier : public SpillTier {
     return disk_.capacity_bytes - std::min(disk_.capacity_bytes, disk_.used_bytes());
   }
 
+  uint64_t write_progress() const override { return write_progress_; }
+
   std::vector<size_t> choose_victims(uint64_t payload_bytes, const Candidates& all) override {
     searches++;
     return SpillTier::choose_victims(payload_bytes, all);
@@ -200,6 +202,10 @@ class FakeTier : public SpillTier {
     for (; done < count_max && !pending_.empty(); done++) {
       const size_t at = random ? (*random)() % pending_.size() : 0;
       const auto order = pending_[at];
+      if (std::holds_alternative<WriteOrder>(order) && !write_error &&
+          ++write_progress_ % pieces_of_write != 0) {
+        continue;
+      }
       pending_.erase(pending_.begin() + static_cast<ptrdiff_t>(at));
       std::visit([this](const auto& each) { finish(each); }, order);
     }
@@ -208,6 +214,7 @@ class FakeTier : public SpillTier {
   }
 
   std::optional<uint64_t> silent_offset;  // the server of this record does not answer
+  uint64_t pieces_of_write = 1;           // each takes a completion of its own
   std::optional<Error> write_error;
   std::optional<Error> restore_error;
   std::mt19937_64* random = nullptr;
@@ -310,6 +317,7 @@ class FakeTier : public SpillTier {
   std::vector<std::variant<WriteOrder, RangeOrder>> pending_;
   std::vector<LeftRecord> left_;
   bool is_looking_ = false;
+  uint64_t write_progress_ = 0;
   std::set<WriteKey> being_written_;
   std::map<uint64_t, int> reading_;
   std::set<uint64_t> removed_later_;

@@ -538,7 +538,7 @@ class RecordedCluster {
         if (from == number || to == number) sight.takers &= ~(only(from) | only(to));
       }
       if ((faults_.with_stalled_storage & only(number)) != 0 || !runs(number)) sight.takers = 0;
-      node.stop_watch->observe(sight, now());
+      node.stop_watch->observe(sight, now(), cluster.node(number).stop->deadline_ns());
     }
   }
 

@@ -3,9 +3,10 @@
 //
 // A stop that ends before its deadline had that chance, unless the leader could say that no member
 // takes copies. One that runs until its deadline had it if the leader and a taker were reachable
-// for kEnough.
+// for kEnough. Progress moves the deadline, so a stop that ends after kTimeout need not be late.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 
 #include "tests/sim/history.hh"
@@ -26,12 +27,12 @@ class StopWatch {
 
   explicit StopWatch(Time now) : chance_{now, ~NodeSet{0}}, calm_since_(now) {}
 
-  void observe(const Sight& sight, Time now) {
+  void observe(const Sight& sight, Time now, Time deadline) {
     chance_.takers &= sight.takers;
     was_hopeless_ = was_hopeless_ || (sight.has_leader && sight.expected == 0);
     if (!sight.has_leader || !sight.is_quiet || sight.takers == 0) calm_since_ = now;
     had_enough_ = had_enough_ || now >= calm_since_ + kEnough;
-    is_late_ = now + 100 * kMs >= chance_.begin + kTimeout;
+    is_late_ = now + 100 * kMs >= std::max(chance_.begin + kTimeout, deadline);
   }
 
   [[nodiscard]] std::optional<StopChance> chance() const {

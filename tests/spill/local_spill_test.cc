@@ -71,6 +71,15 @@ TEST_P(LocalSpillOnFiles, every_size_comes_back_also_after_a_restart) {
   }
 }
 
+TEST_P(LocalSpillOnFiles, each_piece_of_a_write_is_progress_and_reads_are_none) {
+  const auto tier = open();
+  const SpillPlace place = tier->write(0, 8 * kPieceBytes).value();
+  const uint64_t progress = (*tier)->write_progress();
+  EXPECT_GE(progress, 8U);
+  EXPECT_TRUE(tier->restore(0, 8 * kPieceBytes, place).has_value());
+  EXPECT_EQ((*tier)->write_progress(), progress);
+}
+
 TEST_P(LocalSpillOnFiles, many_at_once_share_writes_and_reads) {
   const auto tier = open();
   std::vector<WriteOrder> orders;

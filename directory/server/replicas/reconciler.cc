@@ -80,6 +80,8 @@ void Reconciler::take(NodeId from, const OrderEnded& ended) {
   if (order->guest_since_ns != kForeverNs) offers_.wake_crowded();
   if (ended.reply == Reply::kDone) {
     order->done_ns = state_.now_ns;
+    const auto stops = [this](const Waiter& waiter) { return is_of_stop(waiter); };
+    if (std::ranges::any_of(job.waiters, stops)) handed_on_ns_ = state_.now_ns;
   } else {
     job.orders.erase(order);
     if (ended.reply != Reply::kNotNow) {
@@ -88,6 +90,24 @@ void Reconciler::take(NodeId from, const OrderEnded& ended) {
   }
   // An order that came too early is repeated at the next periodic check.
   if (ended.reply != Reply::kNotNow) state_.make_ready(job);
+}
+
+void Reconciler::take(NodeId from, const OrderAdvanced& advanced) {
+  const auto found = state_.jobs.find(advanced.id);
+  if (found == state_.jobs.end()) return;
+  const Job& job = found->second;
+  const auto order = std::ranges::find(job.orders, advanced.number, &SentOrder::number);
+  if (order == job.orders.end() || order->node != from) return;
+  for (const Waiter& waiter : job.waiters) {
+    if (!is_of_stop(waiter)) continue;
+    handed_on_ns_ = state_.now_ns;
+    state_.host.send(waiter.node, advanced);
+  }
+}
+
+bool Reconciler::is_of_stop(const Waiter& waiter) const {
+  return !waiter.is_put() && is_connected(waiter.node) &&
+         state_.members.at(waiter.node).state.is_stopping;
 }
 
 void Reconciler::take(NodeId from, const ListMembers&) {

@@ -75,6 +75,8 @@ class Reconciler {
     const auto found = state_.jobs.find(id);
     return found != state_.jobs.end() && !found->second.waiters.empty();
   }
+  // When bytes of a stopping node have last reached another node, or 0.
+  uint64_t handed_on_ns() const { return handed_on_ns_; }
   size_t jobs() const { return state_.jobs.size(); }
 
  private:
@@ -86,10 +88,12 @@ class Reconciler {
   void take(NodeId from, const NodeState& state);
   void take(NodeId from, const Request& request);
   void take(NodeId from, const OrderEnded& ended);
+  void take(NodeId from, const OrderAdvanced& advanced);
   void take(NodeId from, const ListMembers& list);
   void take(NodeId from, const Vacancy& vacancy);
   void take(NodeId from, const Offer& offer);
 
+  bool is_of_stop(const Waiter& waiter) const;
   Job& job_of(const ObjectId& id);
   bool run_next();
   void run(const ObjectId& id, Queue from);
@@ -114,6 +118,7 @@ class Reconciler {
   Summary told_;
   std::vector<NodeId> untold_;  // nodes that have not been sent the summary
   uint64_t tell_at_ns_ = 0;
+  uint64_t handed_on_ns_ = 0;
 };
 
 }  // namespace obj::replication

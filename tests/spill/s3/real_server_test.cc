@@ -125,6 +125,14 @@ TEST_F(Bucket, objects_of_all_sizes_come_back_byte_exact) {
   EXPECT_EQ(spill_->status().directories[0].ledger.records, kSizes.size());
 }
 
+TEST_F(Bucket, the_bytes_of_a_write_are_progress_and_reads_are_none) {
+  const auto places = write_all({3 * kMiB});
+  const uint64_t progress = spill_->write_progress();
+  EXPECT_GT(progress, 3 * kMiB);
+  expect_restored({3 * kMiB}, places);
+  EXPECT_EQ(spill_->write_progress(), progress);
+}
+
 TEST_F(Bucket, records_are_found_again_by_a_new_daemon) {
   const int64_t begin_s = std::time(nullptr);
   const auto places = write_all(kSizes);
