@@ -6,6 +6,7 @@ import contextlib
 import pathlib
 import random
 import subprocess
+import tarfile
 import threading
 
 import numpy as np
@@ -221,6 +222,30 @@ def test_spilled_objects_stay_in_storage(tmp_path):
             check_spans(store)
             assert store.read_range("small", 4000, 5000) == LARGE[4000:9000]
         assert holder.describe("large").state == "spilled"
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_a_large_record_without_block_sums_is_verified_whole(tmp_path, is_damaged):
+    data = bytes((31 * 8 + at // 64 + at % 3) % 256 for at in range(MIB + 5))
+    segment = tmp_path / "00000000-00000001.seg"
+    with tarfile.open(pathlib.Path(__file__).parents[1] / "spill/format_2/large.tar.xz") as tar:
+        stored = tar.extractfile(f"disk/{segment.name}").read()
+    segment.write_bytes(stored)
+    with cluster(spill_directory=[tmp_path], local_fs_capacity_threshold=1) as (holder, reader):
+        if is_damaged:
+            with segment.open("r+b") as file:
+                file.seek(stored.index(data[:MIB]) + 1000)
+                file.write(b"damage")
+        # The range lies in another piece than the damage.
+        reads = [(lambda: reader.read_range("object-8", MIB, 5, DEADLINE), data[MIB:]),
+                 (lambda: reader.get_buffer("object-8", DEADLINE), data),
+                 (lambda: holder.read_range("object-8", MIB, 5, DEADLINE), data[MIB:])]
+        for read, expected in reads:
+            if is_damaged:
+                with pytest.raises(objd.DamagedError):
+                    read()
+            else:
+                assert bytes(read()) == expected
 
 
 def check_records(stores, objects):

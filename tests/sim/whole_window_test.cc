@@ -215,8 +215,8 @@ TEST_F(Window, a_pull_goes_on_from_the_record_when_its_source_leaves_memory) {
 }
 
 TEST_F(Window, the_record_may_be_moved_or_restored_meanwhile) {
-  store(1, 12 * kMiB);
-  store(2, 12 * kMiB);
+  store(1, 12 * kMiB).has_block_sums = true;
+  store(2, 12 * kMiB).has_block_sums = true;
   start(kHolder, 13 * kMiB).disk_completions_max = 1;
   start(kReader, 13 * kMiB);
   const Asked moved = ask(kReader, 1);
@@ -234,7 +234,7 @@ TEST_F(Window, the_record_may_be_moved_or_restored_meanwhile) {
 }
 
 TEST_F(Window, a_get_brings_the_next_put_when_the_record_is_deleted_meanwhile) {
-  store(1, 12 * kMiB);
+  store(1, 12 * kMiB).has_block_sums = true;
   start(kHolder, 64 * kKiB).disk_completions_max = 1;
   start(kReader, 13 * kMiB);
   const Asked get = ask(kReader, 1);
@@ -245,6 +245,26 @@ TEST_F(Window, a_get_brings_the_next_put_when_the_record_is_deleted_meanwhile) {
   EXPECT_TRUE(disks[kHolder].records.empty());
   put(kHolder, 1, kKiB);
   expect_got(get);
+  expect_empty_window();
+}
+
+TEST_F(Window, a_record_may_be_restored_or_deleted_during_its_verification) {
+  store(1, 20 * kMiB);
+  store(2, 20 * kMiB);
+  start(kHolder, 21 * kMiB).disk_completions_max = 1;
+  start(kReader, 21 * kMiB);
+  const Asked restored = ask(kReader, 1);
+  ASSERT_TRUE(cluster.run_until([&] { return holder().tier->reads > 0; }));
+  expect_got(ask(kHolder, 1));
+  expect_got(restored);
+  const auto reads = holder().tier->reads;
+  const Asked deleted = ask(kReader, 2);
+  ASSERT_TRUE(cluster.run_until([&] { return holder().tier->reads > reads; }));
+  cluster.run_ms(3);
+  holder().ask(op::Delete{whole_id(2)});
+  cluster.run_ms(100);
+  put(kHolder, 2, kKiB);
+  expect_got(deleted);
   expect_empty_window();
 }
 
