@@ -347,7 +347,6 @@ class OneDirectory(Installed):
                 self.assertEqual(int(pod.process_status()["CapEff"], 16), 0)
                 self.assertGreater(len(self.listening_ports(pod)), 1)
                 self.assertLessEqual(self.listening_ports(pod), set(allowed))
-            self.assertTrue(self.status(one)["cluster"]["address_guarded"])
             self.assertEqual(gate_verdict(one.address, 7461), GATE_AWAITS_PROOF)
 
         with self.subTest("an upgrade keeps the secret, and the grace period follows the stop"):

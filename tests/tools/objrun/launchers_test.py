@@ -180,7 +180,7 @@ class Launchers(jobs.JobTest):
         stranger = self.script(f"/usr/bin/python3 -c {shlex.quote(STRANGER)} "
                                f"objrun --rank 1 {arguments} objctl status --json")
         status = json.loads(self.run_job(f"on host2 env {SECRET} {stranger}"))
-        self.assertTrue(status["cluster"]["address_guarded"])
+        self.assertRegex(status["config"]["secret_file"]["value"], "/objrun-.*/secret$")
         self.finish(first)
         self.await_clean()
 
