@@ -31,11 +31,11 @@ int Cursor::await_reader(const Deadline& deadline) {
 }
 
 void Cursor::take_in() {
-  while (!is_dropped_ && (!has_joined() || !seat_.is_old())) {
+  while (!is_dropped_) {
     const std::string name = has_joined() ? run_.after(seat_.token) : run_.reader(index_);
     if (!next_seat_.has_come(access_, name) || read_seat(name, Deadline::kSliceMs) != OBJ_OK) break;
   }
-  if (is_dropped_ || !has_joined() || seat_.is_old()) return;
+  if (is_dropped_ || !has_joined()) return;
   const auto name_of = [this](uint64_t step) { return run_.report(seat_.token, step); };
   while (access_.is_here(id_named(name_of(passed_ + 1)))) passed_++;
   const bool is_small = Plan{options_.ranks, options_.depth, options_.readers}.is_small();
@@ -46,7 +46,6 @@ void Cursor::take_in() {
 void Cursor::look_up() {
   if (!has_joined()) (void)read_seat(run_.reader(index_), Deadline::kSliceMs / 10);
   if (is_dropped_ || !has_joined()) return;
-  if (seat_.is_old()) return void(read_cursor(1));
   std::array<obj_id, Window::kAheadMax> ids{};
   for (size_t found = ids.size(); found == ids.size(); passed_ += found) {
     for (size_t at = 0; at < ids.size(); at++)
@@ -55,17 +54,10 @@ void Cursor::look_up() {
   }
 }
 
-int Cursor::read_cursor(int32_t timeout_ms) {
-  const int status = access_.read_newer(run_.cursor(seat_.token), timeout_ms, passed_, version_);
-  is_dropped_ = status == OBJ_ELOST;
-  return is_dropped_ ? OBJ_OK : status;
-}
-
 // A report says all by its name, so a lost one counts too.
 int Cursor::await_report(const Deadline& deadline) {
   if (!has_joined()) return await_reader(deadline);
   const int32_t slice_ms = deadline.left_ms(Deadline::kSliceMs);
-  if (seat_.is_old()) return read_cursor(slice_ms);
   const obj_id id = id_named(run_.report(seat_.token, passed_ + 1));
   obj_view view{};
   const int status = obj_get(access_.client(), &id, slice_ms, &view);
@@ -90,22 +82,19 @@ bool Cursor::is_gone(const Deadline& deadline) {
 
 bool Cursor::awaits_successor() const {
   const uint64_t waited_ms = (monotonic_ns() - gone_since_ns_.value_or(0)) / 1'000'000;
-  return !is_dropped_ && !seat_.is_old() &&
-         (options_.restart_wait_ms < 0 ||
-          waited_ms < static_cast<uint64_t>(options_.restart_wait_ms));
+  return !is_dropped_ && (options_.restart_wait_ms < 0 ||
+                          waited_ms < static_cast<uint64_t>(options_.restart_wait_ms));
 }
 
 int Cursor::settle(const Deadline& deadline) {
   constexpr int32_t kLookMs = 20;
   if (is_dropped_ || !has_joined() || !is_gone(deadline)) return OBJ_ETIMEOUT;
   if (awaits_successor()) return read_seat(run_.after(seat_.token), deadline.left_ms(kLookMs));
-  if (!seat_.is_old()) {
-    const std::string name = run_.after(seat_.token);
-    const int status = access_.put(Access::options(name, run_.scope(), OBJ_PUT_EXCLUSIVE), Seat{},
-                                   Deadline::kQueryMs);
-    if (status == OBJ_EEXISTS) return read_seat(name, Deadline::kQueryMs);
-    if (status != OBJ_OK) return OBJ_ETIMEOUT;  // a later slice tries again
-  }
+  const std::string name = run_.after(seat_.token);
+  const int status = access_.put(Access::options(name, run_.scope(), OBJ_PUT_EXCLUSIVE), Seat{},
+                                 Deadline::kQueryMs);
+  if (status == OBJ_EEXISTS) return read_seat(name, Deadline::kQueryMs);
+  if (status != OBJ_OK) return OBJ_ETIMEOUT;  // a later slice tries again
   is_dropped_ = true;
   return OBJ_OK;
 }
@@ -114,7 +103,7 @@ int Cursor::settle(const Deadline& deadline) {
 int Cursor::check_end(uint64_t steps, const Deadline& deadline) {
   take_in();
   life_ = {};
-  if (seat_.token != 0 && (seat_.is_old() || passed_ + 1 >= steps)) return OBJ_OK;
+  if (seat_.token != 0 && passed_ + 1 >= steps) return OBJ_OK;
   if (seat_.token == 0) return steps > 1 ? OBJ_ELOST : OBJ_OK;
   if (!is_dropped_ && !is_gone(deadline)) return OBJ_OK;
   const int32_t timeout_ms = std::max(deadline.left_ms(), Deadline::kQueryMs);

@@ -39,7 +39,6 @@ class Cursor {
 
  private:
   int read_seat(const std::string& name, int32_t timeout_ms);
-  int read_cursor(int32_t timeout_ms);
   bool is_gone(const Deadline& deadline);
   [[nodiscard]] bool awaits_successor() const;
 
@@ -49,7 +48,6 @@ class Cursor {
   const uint32_t index_;
   Seat seat_;
   uint64_t passed_ = 0;
-  uint64_t version_ = 0;  // of the cursor of a reader of 0.4
   bool is_dropped_ = false;
   std::optional<uint64_t> gone_since_ns_;
   Expected next_seat_;

@@ -129,7 +129,7 @@ void Pieces::follow(uint32_t rank, uint64_t first) {
   Streak& streak = streaks_[rank];
   const uint64_t steps = std::min({step_ - streak.first + 1, Window::kAheadMax, steps_that_fit_});
   if (step_ + steps <= first) return;
-  const uint32_t node = plan_.is_small() && !ranks_.nodes.empty() ? ranks_.nodes[rank] : 0;
+  const uint32_t node = plan_.is_small() && !nodes_.empty() ? nodes_[rank] : 0;
   streak.window.cover(access_, node, first, step_ + steps - first,
                       [&](uint64_t step) { return run_.piece(step, rank); });
 }

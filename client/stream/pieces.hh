@@ -18,8 +18,8 @@ namespace obj::client::stream {
 // Lifetime: the constructor's arguments must outlive it.
 class Pieces {
  public:
-  Pieces(const Access& access, const Run& run, const Plan& plan, const Ranks& ranks)
-      : access_(access), client_(access.client()), run_(run), plan_(plan), ranks_(ranks) {}
+  Pieces(const Access& access, const Run& run, const Plan& plan, const RankNodes& nodes)
+      : access_(access), client_(access.client()), run_(run), plan_(plan), nodes_(nodes) {}
 
   void begin(uint64_t step);
   [[nodiscard]] uint64_t step() const { return step_; }
@@ -52,7 +52,7 @@ class Pieces {
   obj_client* const client_;
   const Run& run_;
   const Plan& plan_;
-  const Ranks& ranks_;
+  const RankNodes& nodes_;
   uint64_t step_ = 0;
   uint64_t steps_that_fit_ = 0;    // of the pieces that were viewed in the last step
   uint64_t viewed_bytes_ = 0;      // in this step

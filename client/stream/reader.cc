@@ -9,14 +9,12 @@ namespace obj::client::stream {
 // ---- joining and leaving ------------------------------------------------------------------------
 
 int Reader::open(const Deadline& deadline, bool is_last) {
-  constexpr uint32_t kRelease = 5;
   Plan plan{.readers = kReadersMax};
   if (const int status = run_.find(deadline.left_ms())) return status;
   if (const int status = run_.has_begun() ? check_run(deadline, plan) : OBJ_OK) {
     if (!is_refused_ || !is_last) return status;
   }
   seat_.node = access_.node();
-  seat_.release = kRelease;
   cursor_ = run_.cursor(seat_.token);
   if (const int status = access_.join(run_.scope())) return status;
   if (const int status = run_.reach(Run::Stage::kAwaited, deadline.left_ms())) return status;
@@ -52,7 +50,7 @@ int Reader::take_index(const Plan& plan, const Deadline& deadline) {
   return refuse(plan.readers);
 }
 
-// OBJ_EEXISTS: the place's last reader lives, is dropped, is of release 0.4, or has seen the end.
+// OBJ_EEXISTS: the place's last reader lives, is dropped, or has seen the end.
 int Reader::find_gone(uint32_t index, const Deadline& deadline, Seat& gone) const {
   uint64_t version = 0;
   for (std::string name = run_.reader(index);; name = run_.after(gone.token)) {
@@ -60,7 +58,7 @@ int Reader::find_gone(uint32_t index, const Deadline& deadline, Seat& gone) cons
     const int status = access_.read(name, deadline.left_ms(), seat, version);
     if (status == OBJ_ENOTFOUND && gone.token != 0) break;
     if (status != OBJ_OK) return status == OBJ_ENOTFOUND ? OBJ_EEXISTS : status;
-    if (seat.token == 0 || seat.is_old()) return OBJ_EEXISTS;
+    if (seat.token == 0) return OBJ_EEXISTS;
     gone = seat;
   }
   int status = access_.find_member(run_.cursor(gone.token), deadline.left_ms());
@@ -72,9 +70,7 @@ int Reader::find_gone(uint32_t index, const Deadline& deadline, Seat& gone) cons
 }
 
 int Reader::take_place(const Plan& plan, const Deadline& deadline) {
-  Ranks ranks;
-  if (const int status = run_.read_ranks(plan, deadline.left_ms(), ranks)) return status;
-  for (uint32_t index = 0; index < plan.readers && !ranks.has_old; index++) {
+  for (uint32_t index = 0; index < plan.readers; index++) {
     Seat gone;
     int status = find_gone(index, deadline, gone);
     seat_.first = gone.first;
@@ -83,8 +79,7 @@ int Reader::take_place(const Plan& plan, const Deadline& deadline) {
       status = access_.put(Access::options(run_.after(gone.token), run_.scope(), OBJ_PUT_EXCLUSIVE),
                            seat_, deadline.left_ms());
     }
-    is_successor_ = status == OBJ_OK;
-    if (is_successor_) index_ = index;
+    if (status == OBJ_OK) index_ = index;
     if (status != OBJ_EEXISTS) return status;
   }
   seat_.first = 0;
@@ -154,15 +149,11 @@ int Reader::next(const Deadline& deadline, obj_step& step) {
     return pieces_.check_end();
   }
   // All ranks have joined. If their records cannot be read now, a later step tries again.
-  if (ranks_.nodes.empty() && monotonic_ns() >= read_ranks_at_ns_) {
+  if (nodes_.empty() && monotonic_ns() >= read_ranks_at_ns_) {
     constexpr uint64_t kAgainNs = 5'000'000'000;
     (void)run_.read_ranks(plan_, std::max(deadline.left_ms(Deadline::kQueryMs), Deadline::kSliceMs),
-                          ranks_);
+                          nodes_);
     read_ranks_at_ns_ = monotonic_ns() + kAgainNs;
-  }
-  if (is_successor_ && ranks_.has_old) {
-    return fail(OBJ_ELOST,
-                "a rank of release 0.4 takes no restarted reader: start both sides again");
   }
   reports_.on_whole(pieces_.step());
   has_step_ = true;
@@ -215,17 +206,13 @@ int Reader::check_writers(const Deadline& deadline) {
   return OBJ_OK;
 }
 
-// A rank of release 0.4 drops a reader whose cursor is gone, so that must not be put again.
 int Reader::report(const Deadline& deadline) {
-  const bool with_cursor = ranks_.nodes.empty() || ranks_.has_old || ranks_.has_lost;
   const bool is_dropped =
-      !access_.is_here(id_named(cursor_)) &&
-      (ranks_.has_old ? access_.find(cursor_, deadline.left_ms(Deadline::kQueryMs)) == OBJ_ENOTFOUND
-                      : own_life_.is_over(access_, cursor_, deadline));
+      !access_.is_here(id_named(cursor_)) && own_life_.is_over(access_, cursor_, deadline);
   if (is_dropped || successor_.has_come(access_, run_.after(seat_.token))) {
     return fail(OBJ_ELOST, "this reader was dropped, because its node has failed or was cut off");
   }
-  reports_.send(pieces_.step(), with_cursor, deadline);
+  reports_.send(pieces_.step(), deadline);
   return OBJ_OK;
 }
 

@@ -41,15 +41,14 @@ class Reader {
 
   Access access_;
   Run run_;
-  Plan plan_;    // without ranks until the first step is awaited
-  Ranks ranks_;  // without nodes until a step has been whole
+  Plan plan_;        // without ranks until the first step is awaited
+  RankNodes nodes_;  // empty until a step has been whole
   Seat seat_{.token = random_token()};
-  Pieces pieces_{access_, run_, plan_, ranks_};
+  Pieces pieces_{access_, run_, plan_, nodes_};
   Reports reports_{access_, run_, plan_, seat_.token};
   std::string cursor_;
   uint32_t index_ = 0;  // among the readers
   bool is_refused_ = false;
-  bool is_successor_ = false;
   bool has_step_ = false;
   bool is_closed_ = false;  // the record of that is put
   uint64_t read_ranks_at_ns_ = 0;

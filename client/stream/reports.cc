@@ -16,17 +16,17 @@ void Reports::collect(int32_t timeout_ms) {
     sent_ = sending_;
     return trouble_.clear();
   }
-  sent_ = std::min(sent_ + static_cast<uint64_t>(failed - statuses_.begin()), sending_ - 1);
+  sent_ += static_cast<uint64_t>(failed - statuses_.begin());
   trouble_ = *failed == OBJ_ECANCELLED ? "it waits for room on this node, or for the leader"
                                        : last_error();
 }
 
 // The program may not call again before the writer has this report, so it must not wait behind the
 // last batch. If that one is stuck, a new one takes its place, and older reports make room for it.
-void Reports::send(uint64_t passed, bool with_cursor, const Deadline& deadline) {
+void Reports::send(uint64_t passed, const Deadline& deadline) {
   constexpr int32_t kStuckMs = 10;
   collect(trouble_.empty() ? kStuckMs : 1);
-  if (puts_.is_running() && (sending_ < passed || !with_cursor)) {
+  if (puts_.is_running()) {
     (void)obj_cancel(access_.client(), *puts_.request());
     collect(std::max(deadline.left_ms(Deadline::kSliceMs), kStuckMs));
     delete_up_to(find_needless(sent_, 1));
@@ -38,9 +38,7 @@ void Reports::send(uint64_t passed, bool with_cursor, const Deadline& deadline) 
   entries_.clear();
   for (uint64_t step = sent_ + 1; step <= passed; step++)
     names_.push_back(run_.report(token_, step));
-  if (with_cursor) names_.push_back(run_.cursor(token_));
   for (const std::string& name : names_) options_.push_back(Access::options(name, scope_, 0));
-  if (with_cursor) options_.back() = Access::options(names_.back(), names_.back(), OBJ_PUT_REPLACE);
   for (const obj_put_options& each : options_)
     entries_.push_back({nullptr, &part_, 1, nullptr, 0, &each});
   statuses_.resize(entries_.size());

@@ -23,8 +23,8 @@ class Reports {
 
   // The reader goes on from this step, which needs no report.
   void begin(uint64_t first) { sent_ = deleted_ = first; }
-  // Starts the puts up to `passed`, also those that have failed. A rank of 0.4 needs `with_cursor`.
-  void send(uint64_t passed, bool with_cursor, const Deadline& deadline);
+  // Starts the puts up to `passed`, also those that have failed.
+  void send(uint64_t passed, const Deadline& deadline);
   void on_whole(uint64_t step);
   // Why the writer may lack a report. Empty: it has all.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }

@@ -104,18 +104,14 @@ int Run::has(const std::string& name, int32_t timeout_ms) const {
   return status == OBJ_OK && range.status == OBJ_ENOTFOUND ? OBJ_ENOTFOUND : status;
 }
 
-int Run::read_ranks(const Plan& plan, int32_t timeout_ms, Ranks& ranks) const {
+int Run::read_ranks(const Plan& plan, int32_t timeout_ms, RankNodes& nodes) const {
   std::vector<Joined> records(plan.ranks);
   std::vector<obj_range> ranges;
   for (uint32_t rank = 0; rank < plan.ranks; rank++)
     ranges.push_back({id_named(joined(rank)), 0, sizeof(Joined), &records[rank], 0, OBJ_OK, 0});
   if (const int status = read_present(ranges, timeout_ms)) return status;
-  ranks = {};
-  for (uint32_t rank = 0; rank < plan.ranks; rank++) {
-    ranks.nodes.push_back(static_cast<uint32_t>(records[rank].node));
-    ranks.has_old |= ranges[rank].status == OBJ_ERANGE;
-    ranks.has_lost |= ranges[rank].status == OBJ_ELOST;
-  }
+  nodes.clear();
+  for (const Joined& record : records) nodes.push_back(static_cast<uint32_t>(record.node));
   return OBJ_OK;
 }
 

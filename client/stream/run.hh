@@ -34,30 +34,24 @@ struct Plan {
   uint32_t launch = 0;  // Launch::digest of the rank that has begun the run
 };
 
-// The record of a rank that has joined. That of release 0.4 has only the magic.
+// The record of a rank that has joined.
 struct Joined {
   uint64_t magic = kMagic;
   uint64_t node = 0;
 };
 
-// The record of a reader in its place. That of release 0.4 has only the token.
+// The record of a reader in its place.
 struct Seat {
   static constexpr size_t kBytesFirst = 8;
-
-  [[nodiscard]] bool is_old() const { return release == 0; }
 
   uint64_t token = 0;  // 0: the place is dropped
   uint64_t first = 0;  // the step with which it begins
   uint32_t node = 0;
-  uint32_t release = 0;
+  uint32_t reserved = 0;
 };
 
-// What the records of the ranks say.
-struct Ranks {
-  std::vector<uint32_t> nodes;  // 0: it is not known
-  bool has_old = false;         // one is of release 0.4
-  bool has_lost = false;        // or may be
-};
+// The node of each rank. 0: it is not known.
+using RankNodes = std::vector<uint32_t>;
 
 // The metadata of the empty object that follows a rank's last piece.
 struct Mark {
@@ -93,7 +87,7 @@ class Run {
   [[nodiscard]] int read_plan(int32_t timeout_ms, Plan& plan) const;
   // OBJ_ENOTFOUND: that record was never put. One that is lost counts.
   [[nodiscard]] int has(const std::string& name, int32_t timeout_ms) const;
-  [[nodiscard]] int read_ranks(const Plan& plan, int32_t timeout_ms, Ranks& ranks) const;
+  [[nodiscard]] int read_ranks(const Plan& plan, int32_t timeout_ms, RankNodes& nodes) const;
   // Raises `passed` to the last report of that reader, also to a lost one.
   [[nodiscard]] int find_last_report(uint64_t reader, uint64_t& passed) const;
   // OBJ_OK: the stream has another head by now.

@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import signal
+import struct
 import time
 
 import numpy
@@ -354,6 +355,17 @@ def test_a_new_launch_begins_a_new_run_although_the_old_one_lacks_its_rank(nodes
             new = reader(nodes[2])
             write(nodes[0], ["new"], ranks=2)
     assert read(new) == [["new", "new"]]
+
+
+def test_a_new_run_follows_one_that_release_0_5_has_left_in_storage(nodes):
+    run = "stream/field/00000000000000ab/"
+    with nodes[0].scope(run + "pieces", grace=0) as left:
+        for name, record in [("stream/field/head", b"\x93objdst1" + struct.pack("<QQ", 0xab, 2)),
+                             (run + "plan", struct.pack("<III", 1, 2, 1))]:
+            left.put(name, record, visible=True)
+        steps = reader(nodes[1])
+        write(nodes[2], ["new"])
+        assert read(steps) == [["new"]]
 
 
 def test_a_late_rank_of_the_same_launch_completes_the_run(nodes, launch):
