@@ -92,16 +92,6 @@ void AttributesRef::release() noexcept {
   if (shared_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) delete shared_;
 }
 
-AttributesRef without_extensions(const AttributesRef& attributes) {
-  if (extensions_bytes(*attributes) == 0) return attributes;
-  Attributes released = *attributes;
-  released.is_durable = false;
-  released.is_replacing = false;
-  released.owner = kNoUser;
-  released.unknown_extensions = {};
-  return AttributesRef(std::move(released));
-}
-
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (!attributes) return;
   OBJ_CHECK(attributes->is_valid());

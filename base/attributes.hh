@@ -137,8 +137,7 @@ class AttributesRef {
 //   tag 2             the owner, u32
 //   tag 3             replacing; no value
 //
-// Empty attributes take no bytes, and every value has exactly one encoding. Release 0.1 reads and
-// writes those without extensions.
+// Empty attributes take no bytes, and every value has exactly one encoding.
 inline constexpr uint8_t kRequiredExtension = 0x80;
 inline constexpr size_t kAttributesFixedBytes = 20;
 inline constexpr size_t kExtensionHeadBytes = 2;
@@ -158,8 +157,6 @@ inline size_t encoded_bytes(const AttributesRef& attributes) {
   if (!attributes) return 0;
   return kAttributesFixedBytes + extensions_bytes(*attributes) + attributes->name.size();
 }
-// For a reader of release 0.1.
-AttributesRef without_extensions(const AttributesRef& attributes);
 // Appends encoded_bytes() bytes. REQUIRES: is_valid().
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out);
 // Nothing: no valid attributes have these bytes. `owner` replaces the one that they name, unless it

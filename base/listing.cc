@@ -113,13 +113,7 @@ void write_query(const ListQuery& query, ByteWriter& out) {
   out.flag(query.prefix.has_value());
   if (query.prefix) out.text(*query.prefix);
   write_cursor(query.from, out);
-  out.u32(query.count_max);
-  // Release 0.1 has no such fields.
-  if (query.selection == ListSelection::kAll && query.delimiter.empty() && !query.wants_gaps)
-    return;
-  out.choice(query.selection);
-  if (!query.delimiter.empty() || query.wants_gaps) out.text(query.delimiter);
-  if (query.wants_gaps) out.flag(query.with_missing);
+  out.u32(query.count_max).choice(query.selection).text(query.delimiter).flag(query.with_missing);
 }
 
 ListQuery read_query(ByteReader& in) {
@@ -130,16 +124,9 @@ ListQuery read_query(ByteReader& in) {
   query.from = read_cursor(in);
   query.count_max = in.u32();
   if (query.count_max == 0) in.fail();
-  if (in.left() == 0) return query;
   query.selection = in.choice(ListSelection::kLast);
-  const bool has_delimiter = in.left() > 0;
-  if (has_delimiter) query.delimiter = in.text(kNameBytesMax);
-  query.wants_gaps = in.left() > 0;
-  if (query.wants_gaps) {
-    query.with_missing = in.flag();
-    return query;
-  }
-  if (has_delimiter ? query.delimiter.empty() : query.selection == ListSelection::kAll) in.fail();
+  query.delimiter = in.text(kNameBytesMax);
+  query.with_missing = in.flag();
   return query;
 }
 
@@ -148,7 +135,7 @@ void write_page(const ListPage& page, ByteWriter& out) {
   write_cursor(page.next, out);
   out.flag(page.is_ordered).u64(page.now).u32(static_cast<uint32_t>(page.objects.size()));
   for (const ListedObject& object : page.objects) write_listed(object, out);
-  if (page.gaps != 0) out.u32(page.gaps);
+  out.u32(page.gaps);
 }
 
 ListPage read_page(ByteReader& in) {
@@ -157,10 +144,7 @@ ListPage read_page(ByteReader& in) {
   for (uint32_t left = in.u32(); left > 0 && !in.has_failed(); left--) {
     page.objects.push_back(read_listed(in));
   }
-  if (in.left() > 0) {
-    page.gaps = in.u32();
-    if (page.gaps == 0) in.fail();
-  }
+  page.gaps = in.u32();
   return page;
 }
 

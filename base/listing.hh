@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // base/listing.hh -- the query for one page of a list of objects, and the page.
 //
-// A client asks its node in the released encoding of write_query() and write_page(). The node asks
-// its directory in that of base/fields.hh.
+// A client asks its node in the encoding of write_query() and write_page(). The node asks its
+// directory in that of base/fields.hh.
 #pragma once
 
 #include <cstddef>
@@ -49,7 +49,6 @@ struct ListQuery {
   // Not empty: the names that have it behind the prefix are listed as their common prefixes.
   std::string delimiter{};
   bool with_missing = false;  // also the names that are missing or lost
-  bool wants_gaps = false;    // the client can read ListPage::gaps
 
   static auto fields(auto& m) {
     return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter, m.with_missing);
@@ -80,7 +79,6 @@ inline constexpr uint32_t kGapUnknown = 2;
 inline constexpr uint32_t kGapUnflushed = 4;
 inline constexpr uint32_t kGapAway = 8;
 inline constexpr uint32_t kGapCrash = 16;
-inline constexpr uint32_t kGapOld = 32;
 
 struct ListedObject {
   ObjectId id;

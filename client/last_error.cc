@@ -79,13 +79,6 @@ Status disconnected() {
               "objd is gone: this client reconnects at its next call, once objd is back");
 }
 
-Status report_unsupported(const char* what) {
-  return fail(OBJ_EREFUSED,
-              "the running objd is older than this libobj and does not support %s: upgrade and "
-              "restart objd",
-              what);
-}
-
 const char* last_error() { return sentence != nullptr ? sentence : "no error"; }
 
 // fail() has armed the destructor that frees the entries.

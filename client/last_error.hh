@@ -19,9 +19,6 @@ using Status = ::obj_error;
 // OBJ_EDISCONNECTED.
 [[nodiscard]] Status disconnected();
 
-// OBJ_EREFUSED: objd is of an earlier release, which lacks `what`.
-[[nodiscard]] Status report_unsupported(const char* what);
-
 // Never null.
 const char* last_error();
 

@@ -61,7 +61,6 @@ std::string boot_id() {
   return id;
 }
 
-// Also the node's incarnation, since directories before release 0.5 insist on a larger one.
 uint64_t wall_clock_ns() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<uint64_t>(
@@ -1056,14 +1055,7 @@ void Node::on_line_peer_test(SessionId session, const std::string& address) {
 
 void Node::on_line_list(SessionId session, const ListQuery& query) {
   NodeParts& parts = core_.parts();
-  const bool reads_extensions =
-      (sessions_.find(session)->peer().features & session::kFeatureDurablePuts) != 0;
-  const bool wants_gaps = query.wants_gaps;
-  report_listing(parts, query, monotonic_ns(), [=, this](ListPage page) {
-    if (!wants_gaps) page.gaps = 0;
-    for (ListedObject& object : page.objects) {
-      if (!reads_extensions) object.attributes = without_extensions(object.attributes);
-    }
+  report_listing(parts, query, monotonic_ns(), [=, this](const ListPage& page) {
     ByteWriter out;
     write_page(page, out);
     answer_status(session, {reinterpret_cast<const char*>(out.bytes().data()), out.size()});

@@ -99,7 +99,7 @@ void ObjectTable::lay_out(std::span<std::byte> segment, const ObjectTableOptions
   segment_ = segment;
   header_ = new (segment.data()) ControlHeader{};
   header_->magic = kControlMagic;
-  header_->version = kControlVersion;
+  header_->version = kProtocol;
   header_->slot_count = options.slot_count;
   header_->bucket_count = bucket_count_for(options.slot_count);
   header_->heads_offset = kHeadsOffset;

@@ -239,9 +239,8 @@ int obj_drain_start_with(obj_client* client, uint32_t flags) {
     return fail(OBJ_EINVAL, "obj_drain_start_with: unknown flags 0x%x", flags & ~OBJ_DRAIN_EVICT);
   }
   return with(client, [&](Client& session) {
-    if (flags == 0) return obj::client::drain(session, DrainAction::kStart, 0);
-    const auto status = session.require(obj::session::kFeatureEvictingDrain, "a drain that evicts");
-    return status != OBJ_OK ? status : obj::client::drain(session, DrainAction::kStartEvicting, 0);
+    const auto action = flags == 0 ? DrainAction::kStart : DrainAction::kStartEvicting;
+    return obj::client::drain(session, action, 0);
   });
 }
 

@@ -165,9 +165,6 @@ bool is_mapped_as_stated(const CallerFile& file, uint64_t inode) {
 }
 
 Status register_own(Client& client, const CallerFile& file) {
-  if (const Status status = client.require(session::kFeatureBuffers, "obj_register()")) {
-    return status;
-  }
   struct stat status{};
   if (::fcntl(file.fd, F_GET_SEALS) < 0 || ::fstat(file.fd, &status) != 0) {
     return fail(OBJ_EINVAL,
@@ -212,7 +209,6 @@ Status allocate_on(PageSize pages, Client& client, uint64_t size_bytes, void*& m
 }
 
 Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
-  if (const Status status = client.require(session::kFeatureBuffers, "obj_alloc()")) return status;
   if (!BufferExtent{0, size_bytes}.is_valid()) {
     return fail(OBJ_EINVAL, "obj_alloc: the size must be 1 byte to 1 PiB");
   }
@@ -249,7 +245,6 @@ int unregister_in_any(obj_client* client, const void* memory, bool is_allocated)
 }  // namespace
 
 void register_again(Client& ended, Client& fresh) {
-  if (!fresh.has(session::kFeatureBuffers)) return;
   for (const auto& buffer : ended.buffers().all()) {
     const Status status = register_buffer(fresh, *buffer);
     if (status == OBJ_OK) ended.buffers().cancel(buffer->memory);

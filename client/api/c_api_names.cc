@@ -78,7 +78,7 @@ constexpr int kCursorGapsShift = 48;
 constexpr uint64_t kCursorGaps = uint64_t{0x7fff} << kCursorGapsShift;
 static_assert(OBJ_GAP_MISSING == kGapMissing && OBJ_GAP_UNKNOWN == kGapUnknown &&
               OBJ_GAP_UNFLUSHED == kGapUnflushed && OBJ_GAP_AWAY == kGapAway &&
-              OBJ_GAP_CRASH == kGapCrash && OBJ_GAP_OLD == kGapOld);
+              OBJ_GAP_CRASH == kGapCrash);
 
 // A cursor's private words: {kCursorLeftForeign, gaps, part, position}, and the epoch.
 OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_t capacity) {
@@ -132,10 +132,7 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
     return std::unexpected(fail(OBJ_EINVAL, "unknown flags 0x%x", flags & ~OBJ_CLUSTER));
   }
   query->is_cluster = (flags & OBJ_CLUSTER) != 0;
-  const bool has_gaps = query->is_cluster && !query->id;
-  query->wants_gaps = has_gaps && client.has(session::kFeatureGaps);
   auto page = client.status_channel().list(*query);
-  if (page && has_gaps && !query->wants_gaps) page->gaps = kGapOld;
   if (!page && page.error() == OBJ_EDISCONNECTED) client.progress().end();
   return page;
 }
@@ -177,7 +174,7 @@ Status describe_entry(Client& client, const obj_id& id, uint32_t flags, Entry& e
   return OBJ_OK;
 }
 
-Status add_delimiter(Client& client, const char* delimiter, ListQuery& query) {
+Status add_delimiter(const char* delimiter, ListQuery& query) {
   if (delimiter == nullptr) return OBJ_OK;
   query.delimiter = delimiter;
   if (query.delimiter.empty() || query.delimiter.size() > kNameBytesMax) {
@@ -187,7 +184,7 @@ Status add_delimiter(Client& client, const char* delimiter, ListQuery& query) {
   if (query.selection == ListSelection::kLost) {
     return fail(OBJ_EINVAL, "lost objects are listed in no order, and so without a delimiter");
   }
-  return client.require(session::kFeatureDelimiter, "a list with a delimiter");
+  return OBJ_OK;
 }
 
 // What the caller of a listing passes with each page.
@@ -203,15 +200,11 @@ Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
   const bool with_missing = (arguments.flags & OBJ_LIST_WITH_MISSING) != 0;
   const auto selection = take_selection(arguments.flags);
   if (!selection) return selection.error();
-  if (*selection != ListSelection::kAll) {
-    const Status status = client.require(session::kFeatureUnsupported, "this selection");
-    if (status != OBJ_OK) return status;
-  }
   auto query = query_at(cursor, arguments.prefix, entries.size());
   if (!query) return query.error();
   query->selection = *selection;
   query->with_missing = with_missing;
-  const Status status = add_delimiter(client, arguments.delimiter, *query);
+  const Status status = add_delimiter(arguments.delimiter, *query);
   if (status != OBJ_OK) return status;
   const auto page = fetch_page(client, std::move(query), arguments.flags);
   if (!page) return page.error();
@@ -302,15 +295,10 @@ const char* obj_gap_text(uint32_t gaps) {
   }
   if ((gaps & OBJ_GAP_UNFLUSHED) != 0)
     return "a slow node may have new puts here: try again, or make them visible puts";
-  if ((gaps & OBJ_GAP_OLD) != 0)
-    return "objd or the directory is too old to tell what is missing: upgrade it";
   return "nothing is missing";
 }
 
 int obj_forget_gaps(obj_client* client) {
   if (client == nullptr) return null_argument("obj_forget_gaps");
-  return with(client, [&](Client& session) -> int {
-    const Status status = session.require(obj::session::kFeatureGaps, "obj_forget_gaps()");
-    return status == OBJ_OK ? forget_node(session, 0) : status;
-  });
+  return with(client, [](Client& session) -> int { return forget_node(session, 0); });
 }

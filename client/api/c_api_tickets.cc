@@ -56,10 +56,6 @@ OrStatus<std::unique_ptr<Batch>> make_lookup(Client& session, const LookupArgume
   if ((call.flags & ~(OBJ_LOOKUP_MISS_FAST | OBJ_LOOKUP_NO_USE)) != 0) {
     return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", call.name, call.flags));
   }
-  if (call.versions != nullptr) {
-    const Status known = session.require(session::kFeatureReplace, "a lookup of versions");
-    if (known != OBJ_OK) return std::unexpected(known);
-  }
   return std::make_unique<LookupBatch>(
       session, std::span(call.ids, call.count), call.timeout_ms, call.flags,
       std::span(call.found, call.count),

@@ -43,10 +43,9 @@ std::span<T> part_of(const SessionLink& link, uint64_t offset, size_t count) {
 }
 
 TouchLog touch_log_of(const SessionLink& link) {
-  const size_t long_rings = (link.features & session::kFeatureUses) != 0 ? session::kTouchLanes : 0;
   return TouchLog(
       part_of<session::TouchLane>(link, link.layout.touches_offset, session::kTouchLanes),
-      part_of<session::LongTouchRing>(link, link.layout.long_touches_offset, long_rings));
+      part_of<session::TouchRing>(link, link.layout.touch_rings_offset, session::kTouchLanes));
 }
 
 }  // namespace

@@ -142,11 +142,6 @@ class Client {
   const session::Layout& layout() const { return link_.layout; }
   bool is_read_only() const { return is_read_only_; }
   uint32_t node() const { return link_.node; }
-  bool has(uint32_t feature) const { return (link_.features & feature) == feature; }
-  // OBJ_EREFUSED if objd lacks the feature, which `what` names in the message.
-  [[nodiscard]] Status require(uint32_t feature, const char* what) const {
-    return has(feature) ? OBJ_OK : report_unsupported(what);
-  }
   // Not 0, and no other client's of this process; in views and buffers.
   uint32_t serial() const { return serial_; }
 

@@ -13,7 +13,6 @@
 #include "base/attributes.hh"
 #include "client/api/client.hh"
 #include "client/options_struct.hh"
-#include "client/session/hello.hh"
 #include "client/session/layout.hh"
 
 namespace obj::client {
@@ -27,15 +26,14 @@ constexpr size_t kFirstPutOptionsBytes = offsetof(obj_put_options, scope) + size
 
 constexpr uint32_t kReplacingFlags = OBJ_PUT_REPLACE | OBJ_PUT_IF_VERSION;
 
-Status check_replace(const Client& client, const obj_put_options& options) {
+Status check_replace(const obj_put_options& options) {
   if (options.if_version != 0 && (options.flags & OBJ_PUT_IF_VERSION) == 0) {
     return fail(OBJ_EINVAL, "put options: if_version needs the flag OBJ_PUT_IF_VERSION");
   }
   if ((options.flags & kReplacingFlags) != 0 && (options.flags & OBJ_PUT_EXCLUSIVE) != 0) {
     return fail(OBJ_EINVAL, "put options: replace and exclusive exclude each other: choose one");
   }
-  if ((options.flags & (kReplacingFlags | OBJ_PUT_VISIBLE)) == 0) return OBJ_OK;
-  return client.require(session::kFeatureReplace, "a replacing or visible put");
+  return OBJ_OK;
 }
 
 session::PutTerms terms_of_put(const obj_put_options& options) {
@@ -133,12 +131,7 @@ OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_opti
   if (!known) return std::unexpected(known.error());
   if (const Status status = check_lifetime(*known); status != OBJ_OK)
     return std::unexpected(status);
-  if (const Status status = check_replace(client, *known); status != OBJ_OK)
-    return std::unexpected(status);
-  if ((known->flags & OBJ_PUT_DURABLE) != 0) {
-    const Status status = client.require(session::kFeatureDurablePuts, "a durable put");
-    if (status != OBJ_OK) return std::unexpected(status);
-  }
+  if (const Status status = check_replace(*known); status != OBJ_OK) return std::unexpected(status);
   const auto id = id_of_put(known->name, given_id);
   if (!id) return std::unexpected(id.error());
   const auto scope = scope_of_put(known->scope);

@@ -25,7 +25,7 @@ struct EncodedOptions {
 
 // A put joins its scope, so this adds that to the client's open scopes.
 // `options` and `given_id` may be null; without `given_id` the id is derived from the name.
-// OBJ_EINVAL, OBJ_EREFUSED.
+// OBJ_EINVAL.
 OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_options* options,
                                         const obj_id* given_id);
 

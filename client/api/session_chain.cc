@@ -96,10 +96,8 @@ OrStatus<Client*> SessionChain::reconnect(Client& ended) {
   if (!link) return still_gone();
   auto fresh = std::make_unique<Client>(ended.liveness().epoch(), std::move(*link), request_,
                                         ended.open_scopes());
-  if (fresh->has(session::kFeatureResume)) {
-    const auto query = session::query_with(session::StatusTopic::kResume, first_.session->name());
-    if (!fresh->status_channel().subscribe(query)) return still_gone();
-  }
+  const auto query = session::query_with(session::StatusTopic::kResume, first_.session->name());
+  if (!fresh->status_channel().subscribe(query)) return still_gone();
   if (completion_fd_ >= 0 && !relay_completions(*fresh)) return still_gone();
   auto newest = std::unique_ptr<Link>(new Link{fresh.get(), newest_.load()});
   ended.progress().supersede();

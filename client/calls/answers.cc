@@ -26,7 +26,6 @@ Status status_of(Outcome outcome) {
     case Outcome::kUnavailable: return OBJ_EUNAVAILABLE;
     case Outcome::kDamaged: return OBJ_EDAMAGED;
     case Outcome::kLost: return OBJ_ELOST;
-    case Outcome::kUnsupported: return OBJ_EREFUSED;
   }
   check_failed(__FILE__, __LINE__, "an outcome that Operation let pass");
 }
@@ -100,11 +99,6 @@ Status explain(const Operation& operation, Status status) {
   const HexText hex = hex_text(order.id);
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
-  if (status == OBJ_EREFUSED) {
-    if (order.version != nullptr) return report_unsupported("get_newer and streams");
-    return report_unsupported(order.kind == Order::Kind::kViewVersion ? "a get with a version"
-                                                                      : "this request");
-  }
   if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }

@@ -75,10 +75,6 @@ Status push(Client& client, const ObjectId& id, uint32_t node) {
 }
 
 Status forget_node(Client& client, uint32_t node) {
-  // An older objd would end the session.
-  if (const Status status = client.require(session::kFeatureUnsupported, "obj_forget_node()")) {
-    return status;
-  }
   Order order{Order::Kind::kForget};
   order.node = node;
   const auto finished = run(client, order);
@@ -96,10 +92,6 @@ Status drain(Client& client, session::DrainAction action, int32_t timeout_ms) {
 Status restart(Client& client, int32_t timeout_ms) {
   if (client.is_read_only()) {
     return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
-  }
-  if (!client.has(session::kFeatureHandover)) {
-    return fail(OBJ_EREFUSED,
-                "the running objd is too old to hand its objects over: stop it and start it");
   }
   const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   const auto socket = client.status_channel().subscribe(

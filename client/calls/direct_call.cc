@@ -248,7 +248,7 @@ void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
   const direct::Head& head = reads.front().head;
   const uint64_t life = transfer.holder_incarnation;
   const auto takes = [&](const obj_range* range) { return takes_version(range, head.version); };
-  if (life == 0 || head.version == 0 || std::ranges::all_of(reads, &Read::is_done) ||
+  if (head.version == 0 || std::ranges::all_of(reads, &Read::is_done) ||
       !std::ranges::all_of(group.ranges, takes)) {
     return;
   }

@@ -88,8 +88,6 @@ OrStatus<Order> view_version_order(const Client& client, const obj_view& view) {
     return std::unexpected(
         fail(OBJ_EINVAL, "the view is not held by this client, or not any more"));
   }
-  const Status known = client.require(session::kFeatureUnsupported, "a get with a version");
-  if (known != OBJ_OK) return std::unexpected(known);
   Order order{Order::Kind::kViewVersion};
   order.pin = view.private_[0];
   return order;
@@ -106,8 +104,6 @@ Status view_version(Client& client, const obj_view& view, uint64_t& version) {
 
 OrStatus<Order> newer_order(Client& client, const ObjectId& id, uint64_t after, int32_t timeout_ms,
                             obj_view* view, uint64_t& version) {
-  const Status known = client.require(session::kFeatureUnsupported, "get_newer and streams");
-  if (known != OBJ_OK) return std::unexpected(known);
   Order order{view != nullptr ? Order::Kind::kGet : Order::Kind::kWait};
   order.id = id;
   order.deadline_ns = deadline_of_call(timeout_ms);

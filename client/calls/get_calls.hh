@@ -33,7 +33,7 @@ inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view
 
 [[nodiscard]] Status release_many(Client& client, std::span<obj_view> views);
 
-// OBJ_EINVAL unless the client holds the view; OBJ_EREFUSED.
+// OBJ_EINVAL unless the client holds the view.
 OrStatus<Order> view_version_order(const Client& client, const obj_view& view);
 [[nodiscard]] Status view_version(Client& client, const obj_view& view, uint64_t& version);
 

@@ -69,7 +69,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   order.batch = number_;
   order.misses_fast = misses_fast_;
   order.is_for_read = !holders_.empty();
-  order.is_no_use = !is_use_ && client_.has(session::kFeatureNoUse);
+  order.is_no_use = !is_use_;
   order.with_versions = !versions_.empty();
   order.lookups = static_cast<uint32_t>(
       std::min<size_t>(ids_.size() - started_, order.with_versions ? session::kVersionedLookupIdsMax
@@ -94,7 +94,7 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
   if (!named_.empty()) note_holders(entry, operation.order());
 }
 
-// The floors of the process outlast a restart of objd, and one of release 0.3 publishes none.
+// The floors of the process outlast a restart of objd.
 void LookupBatch::note_holders(size_t entry, const Order& order) {
   const session::LookupHolders& named = *order.holders;
   for (size_t i = 0; i < order.lookups; i++) {

@@ -40,18 +40,6 @@ int status_of(RangeVerdict verdict, bool is_final) {
   return verdict == RangeVerdict::kLost ? OBJ_ELOST : OBJ_EUNAVAILABLE;
 }
 
-// An objd of release 0.1 does not judge, so a range whose holder has failed gets no second attempt.
-session::RangeFailure unjudged_failure(const session::RangeResult& result) {
-  using enum RangeVerdict;
-  const RangeVerdict verdict = result.verdict;
-  const bool is_final = verdict == kDamaged || verdict == kLost || verdict == kHolderDied ||
-                        verdict == kUnreachable || verdict == kStalled || verdict == kUnreadable;
-  const uint32_t flags = is_final              ? session::kRangeIsFinal
-                         : verdict == kMissing ? session::kRangeForgetsHolder
-                                               : 0;
-  return {0, 0, flags, verdict, result.holder};
-}
-
 // A ticket is tried again while the directory is away, and after its read was put off.
 session::RangeResult before_attempt(const session::RangeFailure& last,
                                     const session::RangeAdvice& advice) {
@@ -199,8 +187,7 @@ void RangeBatch::take(const session::RangeResult* results, std::span<const Piece
     } else if (session::names_put(result.verdict)) {
       take_bytes(entry, pieces[i], result);
     } else {
-      take_failure(entry, is_judged_ ? std::bit_cast<session::RangeFailure>(result)
-                                     : unjudged_failure(result));
+      take_failure(entry, std::bit_cast<session::RangeFailure>(result));
     }
   }
   skip_inactive();

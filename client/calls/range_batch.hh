@@ -100,10 +100,9 @@ class RangeBatch {
     uint32_t node = 0;
   };
 
-  // `is_local`: the timeout is 0. `flags`: of obj_range_options. `is_judged`: objd has
-  // kFeatureJudgedRanges.
-  RangeBatch(uint64_t deadline_ns, bool is_local, uint32_t flags, bool is_judged = true)
-      : deadline_ns_(deadline_ns), is_local_(is_local), is_judged_(is_judged), flags_(flags) {}
+  // `is_local`: the timeout is 0. `flags`: of obj_range_options.
+  RangeBatch(uint64_t deadline_ns, bool is_local, uint32_t flags)
+      : deadline_ns_(deadline_ns), is_local_(is_local), flags_(flags) {}
 
   uint64_t deadline_ns() const { return deadline_ns_; }
   bool counts_from_end(const obj_range& range) const {
@@ -194,7 +193,6 @@ class RangeBatch {
 
   const uint64_t deadline_ns_;
   const bool is_local_;
-  const bool is_judged_;
   const uint32_t flags_;
   std::vector<Object> objects_;
   std::vector<Entry> entries_;

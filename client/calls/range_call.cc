@@ -280,7 +280,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
       nodes_(nodes),
       misses_fast_((options.flags & OBJ_RANGE_MISS_FAST) != 0),
       uses_(std::move(misses.uses)),
-      batch_(deadline_ns(), is_local, options.flags, client.has(session::kFeatureJudgedRanges)) {
+      batch_(deadline_ns(), is_local, options.flags) {
   std::ranges::sort(misses.attempts, {}, &DirectAttempt::range);
   const auto index_of = [&](const obj_range* range) {
     return static_cast<size_t>(range - ranges.data());
@@ -368,10 +368,6 @@ void RangeCall::copy_results(size_t entry) {
 void RangeCall::on_end(size_t entry, Operation& operation) {
   is_unfenced_ |= operation.order().fills_buffer && operation.is_disconnected();
   if (is_stopped()) return;
-  if ((operation.order().range_flags & session::kRangesInMetadata) != 0 && operation.succeeded() &&
-      operation.answer().metadata_bytes == 0) {
-    return stop(OBJ_EREFUSED);
-  }
   Flight& ended = flight_of(entry);
   ended.is_back = true;
   RangeLanes& lanes = client_.range_lanes();
@@ -450,7 +446,6 @@ std::string RangeCall::explain(const obj_range& range) const {
   }
   if (is_over_ || range.status != stop_cause()) return range_failure_text(batch_.failure_of(range));
   if (stop_cause() == OBJ_ETIMEOUT) return "objd does not answer (stopped or overloaded?)";
-  if (stop_cause() == OBJ_EREFUSED) return "this objd reads no metadata: upgrade and restart it";
   if (stop_cause() != OBJ_ELIMIT) return text_of_stop(stop_cause());
   return "other calls kept all " + std::to_string(client_.layout().range_lanes) +
          " range lanes of this client, or all its requests: use a further client";

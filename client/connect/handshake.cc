@@ -126,8 +126,7 @@ OpenRequest with_existing_socket(OpenRequest request) {
 Hello make_hello(const OpenRequest& request) {
   Hello hello{};
   hello.magic = session::kHelloMagic;
-  hello.version = session::kProtocolVersion;
-  hello.flags = session::kFeatures;
+  hello.version = kProtocol;
   if (request.read_only) hello.flags |= session::kHelloReadOnly;
   hello.pins_max = request.pins_max;
   hello.requests_max = request.requests_max;
@@ -153,11 +152,10 @@ OrStatus<void> check(const Packet& packet, const Welcome& welcome, const OpenReq
   if (packet.size_bytes < kCommonBytes || welcome.magic != session::kHelloMagic) {
     return no_welcome(request, "no welcome");
   }
-  if (welcome.version != session::kProtocolVersion || welcome.status == WelcomeStatus::kVersion) {
-    return std::unexpected(fail(OBJ_EREFUSED,
-                                "objd speaks protocol version %u, this libobj (%s) speaks %u: "
-                                "install the same release of both",
-                                welcome.version, obj_version(), session::kProtocolVersion));
+  if (welcome.version != kProtocol) {
+    const std::string objd = "objd at " + request.socket_path;
+    return std::unexpected(
+        fail(OBJ_EREFUSED, "%s", why_refused(objd, welcome.version, "this libobj").c_str()));
   }
   if (packet.size_bytes != sizeof welcome) return no_welcome(request, "a welcome of another size");
   if (welcome.status != WelcomeStatus::kAccepted) {

@@ -25,8 +25,7 @@ using session::Welcome;
 constexpr uint64_t kPageBytesMax = uint64_t{1} << 30;
 
 std::unexpected<Status> does_not_fit(const char* what) {
-  return std::unexpected(
-      fail(OBJ_EREFUSED, "objd's welcome contradicts itself: %s; is it the same release?", what));
+  return std::unexpected(fail(OBJ_EREFUSED, "objd's welcome contradicts itself: %s", what));
 }
 
 std::unexpected<Status> cannot_map(const char* what, const Error& error) {
@@ -45,11 +44,7 @@ OrStatus<Layout> layout_of(const Welcome& welcome) {
   }
   if (welcome.pins_max == 0 || welcome.pins_max > session::kPinsMax)
     return does_not_fit("pins_max");
-  Layout layout = Layout::of(welcome.requests_max, welcome.pins_max);
-  if ((welcome.features & session::kFeatureUses) == 0) {
-    layout.segment_bytes = layout.long_touches_offset;
-  }
-  return layout;
+  return Layout::of(welcome.requests_max, welcome.pins_max);
 }
 
 // Beyond the end of its file a mapping ends the process with SIGBUS, so size comes before mapping.
@@ -120,12 +115,7 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                                                 layout->pins_offset - layout->touches_offset));
 
   auto table = TableView::over(control->bytes());
-  if (!table) {
-    if (table.error().code != ErrorCode::kVersion) return does_not_fit("control segment");
-    return std::unexpected(fail(OBJ_EREFUSED,
-                                "objd's object table has another version than this "
-                                "libobj: install the same release of both"));
-  }
+  if (!table) return does_not_fit("control segment");
   struct statfs system{};
   const bool is_on_hugetlbfs =
       ::fstatfs(fds[kFdArena].get(), &system) != 0 || system.f_type == HUGETLBFS_MAGIC;
@@ -142,7 +132,6 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      std::move(greeting.fallback),
                      welcome.fallback_bytes,
                      welcome.node,
-                     welcome.features,
                      std::move(fds[kFdArena]),
                      is_on_hugetlbfs,
                      {welcome.incarnation, welcome.session_id},

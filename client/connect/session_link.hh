@@ -29,8 +29,7 @@ struct SessionLink {
   uint64_t page_bytes;  // of the arena
   UniqueFd fallback;    // the fallback file, or none
   uint64_t fallback_bytes;
-  uint32_t node;      // objd's number in its cluster, or 0
-  uint32_t features;  // objd's
+  uint32_t node;  // objd's number in its cluster, or 0
   UniqueFd arena_file;
   bool is_arena_on_hugetlbfs = false;
   session::ClientName name{};

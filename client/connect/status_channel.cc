@@ -171,7 +171,6 @@ OrStatus<StatusChannel::Document> StatusChannel::document_of(Reply reply) {
     return std::unexpected(
         fail(OBJ_ELIMIT, "objd has no descriptor left: raise its limit of open files"));
   }
-  if (reply.head.error == ENOTSUP) return std::unexpected(report_unsupported("this query"));
   if (reply.head.error != 0) {
     return std::unexpected(fail(OBJ_ESYSTEM, "objd could not make its status text: %s",
                                 std::strerror(static_cast<int>(reply.head.error))));

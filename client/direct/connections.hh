@@ -68,7 +68,7 @@ class DirectConnections {
   DirectConnections(const DirectConnections&) = delete;
   DirectConnections& operator=(const DirectConnections&) = delete;
 
-  // kOff also if objd is gone, or of an earlier release.
+  // kOff also if objd is gone.
   [[nodiscard]] DirectMode mode() const {
     return table_.is_served() ? table_.header().direct_mode.load(std::memory_order_acquire)
                               : DirectMode::kOff;

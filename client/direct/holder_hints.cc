@@ -15,19 +15,14 @@ void HolderHints::map_table(uint64_t incarnation, StatusChannel& daemon) try {
   if (!lock || table_of(incarnation) != nullptr) return;
   const auto file = daemon.subscribe({session::kStatusMagic, session::StatusTopic::kHintTable, {}},
                                      DirectConnections::kAskNs);
-  if (!file && file.error() != OBJ_EREFUSED) return;
-  Mapped mapped{incarnation, {}, {}};
-  if (file) {
-    struct stat about{};
-    if (::fstat(file->get(), &about) != 0 || about.st_size <= 0) return;
-    auto memory = Mapping::map(file->get(), static_cast<uint64_t>(about.st_size),
-                               Mapping::Access::kReadOnly, 1);
-    if (!memory) return;
-    mapped.table = HintTable(memory->bytes());
-    mapped.memory = std::move(*memory);
-  }
+  struct stat about{};
+  if (!file || ::fstat(file->get(), &about) != 0 || about.st_size <= 0) return;
+  auto memory = Mapping::map(file->get(), static_cast<uint64_t>(about.st_size),
+                             Mapping::Access::kReadOnly, 1);
+  if (!memory) return;
+  const HintTable table(memory->bytes());
   let_go();
-  current_ = &all_.emplace_front(std::move(mapped));
+  current_ = &all_.emplace_front(Mapped{incarnation, std::move(*memory), table});
 } catch (const std::bad_alloc&) {
   return;  // the call that it follows has ended already
 }

@@ -51,7 +51,7 @@ class HolderHints {
   using Words = std::array<uint64_t, 2>;
   struct Mapped {
     uint64_t incarnation;
-    Mapping memory;  // empty with a daemon of release 0.3
+    Mapping memory;
     HintTable table;
   };
 

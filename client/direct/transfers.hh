@@ -49,7 +49,7 @@ class Pace {
 struct Transfer {
   DirectConnections::Loan loan;
   std::span<direct::Read> reads;
-  uint64_t holder_incarnation = 0;  // 0: unknown
+  uint64_t holder_incarnation = 0;
   bool is_started = false;
   bool is_over_verbs = false;
   bool is_quiet = false;  // the last sleep has shown that nothing has come

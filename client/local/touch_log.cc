@@ -11,13 +11,8 @@ uint32_t give_thread_lane() {
   return thread_lane_plus_1 = number % session::kTouchLanes + 1;
 }
 
-TouchLog::TouchLog(std::span<session::TouchLane> lanes,
-                   std::span<session::LongTouchRing> long_rings)
-    : mask_((long_rings.empty() ? session::kTouchesPerLane : session::kTouchesPerLongRing) - 1) {
-  for (uint32_t i = 0; i < session::kTouchLanes; i++) {
-    lanes_[i].counts = &lanes[i];
-    lanes_[i].ring = long_rings.empty() ? &lanes[i].slot_plus_1[0] : &long_rings[i].slot_plus_1[0];
-  }
+TouchLog::TouchLog(std::span<session::TouchLane> lanes, std::span<session::TouchRing> rings) {
+  for (uint32_t i = 0; i < session::kTouchLanes; i++) lanes_[i] = {&lanes[i], rings[i].slot_plus_1};
 }
 
 }  // namespace obj::client

@@ -23,16 +23,14 @@ uint32_t give_thread_lane();
 // Lifetime: both spans, in the session segment, must outlive it.  Threads: any.
 class TouchLog {
  public:
-  // `long_rings`: those of session::kFeatureUses; empty if objd lacks that.
-  // REQUIRES: lanes.size() == session::kTouchLanes.
-  explicit TouchLog(std::span<session::TouchLane> lanes,
-                    std::span<session::LongTouchRing> long_rings = {});
+  // REQUIRES: both have session::kTouchLanes elements.
+  TouchLog(std::span<session::TouchLane> lanes, std::span<session::TouchRing> rings);
 
   // A get has used the object. objd counts these notes as local hits, so a hit costs nothing more.
   void note(uint32_t slot) { append(own_lane(), slot + 1); }
   // A range read has used it.
   void note_range(uint32_t slot) { append_other(slot + 1); }
-  // It is wanted, but was not read. An objd without long rings skips such a note.
+  // It is wanted, but was not read.
   void note_refresh(uint32_t slot) { append_other((slot | kTouchIsRefresh) + 1); }
 
   // REQUIRES: `place` is one of the enumerators.
@@ -57,7 +55,7 @@ class TouchLog {
   }
   void append(const Lane& lane, uint32_t entry) const {
     const uint32_t written = lane.counts->written.load(std::memory_order_relaxed);
-    lane.ring[written & mask_].store(entry, std::memory_order_relaxed);
+    lane.ring[written % session::kTouchesPerRing].store(entry, std::memory_order_relaxed);
     lane.counts->written.store(written + 1, std::memory_order_relaxed);
   }
   void append_other(uint32_t entry) const {
@@ -69,7 +67,6 @@ class TouchLog {
     count.store(count.load(std::memory_order_relaxed) + more, std::memory_order_relaxed);
   }
 
-  uint32_t mask_;
   std::array<Lane, session::kTouchLanes> lanes_{};
 };
 

@@ -73,7 +73,7 @@ bool can_be_kept_waiting(RequestOp op, const Order& order) {
          op == RequestOp::kReadRanges || op == RequestOp::kLookup;
 }
 
-bool is_known(Outcome outcome) { return outcome <= Outcome::kUnsupported; }
+bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
 
 bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;
@@ -322,10 +322,7 @@ bool Operation::is_outcome_unknown() const {
   if (!order_.is_change() || posted_ == RequestOp::kCreate || posted_ == RequestOp::kAbort) {
     return false;
   }
-  if (is_disconnected_) return true;
-  if (answer_.effect != session::Effect::kUntold) return answer_.effect != session::Effect::kNone;
-  return answer_.outcome == Outcome::kUnavailable || answer_.outcome == Outcome::kTimeout ||
-         answer_.outcome == Outcome::kCancelled;
+  return is_disconnected_ || answer_.effect != session::Effect::kNone;
 }
 
 bool Operation::cancel() {

@@ -8,12 +8,18 @@
 //
 // The socket stays open for the life of the session: its end is how each side learns of the other's
 // death. See docs/internals/session_protocol.md.
+//
+// A change of these bytes raises kProtocol. So that any two releases can explain a refusal, the
+// first 6 bytes of Hello never change, nor do a refused Welcome's size, magic, version, status and
+// text.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <type_traits>
+
+#include "base/protocol.hh"
 
 namespace obj::session {
 
@@ -22,38 +28,12 @@ inline constexpr uint32_t kStatusMagic = 0x534a424f;  // "OBJS"
 inline constexpr uint32_t kPeerMagic = 0x504a424f;    // "OBJP"
 // Begins a packet that goes on with a ListQuery (base/listing.hh). The reply holds a ListPage.
 inline constexpr uint32_t kListMagic = 0x4c4a424f;  // "OBJL"
-// It never changes: the protocol grows by features. See docs/internals/versions.md.
-inline constexpr uint16_t kProtocolVersion = 3;
-inline constexpr uint16_t kHelloReadOnly = 1;  // Hello::flags
-// The other bits of Hello::flags are the features of libobj, and Welcome::features has those of
-// objd. Each side ignores the bits that it does not know. Release 0.1 has none.
-inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does not end the session
-inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions of attributes
-inline constexpr uint16_t kFeatureEvictingDrain = 8;
-inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
-inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
-inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
-inline constexpr uint16_t kFeatureResume = 128;        // StatusTopic::kResume
-inline constexpr uint16_t kFeatureHandover = 256;      // the session outlasts `objctl restart`
-inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and VersionedPresence
-inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
-inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
-inline constexpr uint16_t kFeatureReplacedRanges = 0x2000;  // RangeVerdict::kReplaced
-inline constexpr uint16_t kFeatureNoUse = 0x800;            // Request::Lookup::is_no_use
-inline constexpr uint16_t kFeatureScopeLife = 0x1000;       // StatusTopic::kScopeLife
-inline constexpr uint16_t kFeatures =
-    kFeatureScopeLife | kFeatureNoUse | kFeatureReplacedRanges | kFeatureReplace | kFeatureUses |
-    kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain |
-    kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume |
-    kFeatureHandover;
-// These are only in Welcome::features.
-inline constexpr uint32_t kFeatureGaps = 0x10000;  // ListQuery::wants_gaps, and a kForget of gaps
-inline constexpr uint32_t kDaemonFeatures = kFeatures | kFeatureGaps;
+inline constexpr uint16_t kHelloReadOnly = 1;       // Hello::flags
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
   uint32_t magic;         // 0
-  uint16_t version;       // 4
+  uint16_t version;       // 4: kProtocol
   uint16_t flags;         // 6
   uint32_t pins_max;      // 8: 0: the daemon's default
   uint32_t requests_max;  // 12: 0: the daemon's default
@@ -61,7 +41,7 @@ struct Hello {
 };
 static_assert(sizeof(Hello) == 48 && std::is_trivially_copyable_v<Hello>);
 
-enum class WelcomeStatus : uint16_t { kAccepted, kBadHello, kVersion, kLimit, kSystem };
+enum class WelcomeStatus : uint16_t { kAccepted, kBadHello, kLimit, kSystem, kVersion };
 
 // Descriptors that come with an accepted Welcome, in this order.
 enum WelcomeFd : uint32_t {
@@ -76,7 +56,7 @@ enum WelcomeFd : uint32_t {
 
 struct Welcome {
   uint32_t magic;           // 0: kHelloMagic
-  uint16_t version;         // 4
+  uint16_t version;         // 4: kProtocol; with kVersion the Hello's, so that its text is shown
   WelcomeStatus status;     // 6
   uint32_t session_id;      // 8
   uint32_t pins_max;        // 12: granted
@@ -87,8 +67,8 @@ struct Welcome {
   uint64_t incarnation;     // 40
   uint64_t fallback_bytes;  // 48: size of the fallback file; 0: there is none
   char text[192];           // 56: why it was refused, NUL-terminated
-  uint32_t features;        // 248: 0 if it was refused
-  uint32_t node;            // 252: its number in the cluster; 0: it is alone
+  uint32_t node;            // 248: its number in the cluster; 0: it is alone
+  uint32_t reserved;        // 252
 };
 static_assert(sizeof(Welcome) == 256 && std::is_trivially_copyable_v<Welcome>);
 
@@ -124,7 +104,6 @@ enum class ScopeLife : char {
   kHasMember = 'y',
   kHasNone = 'n',
   kUnanswered = '?',
-  kUnsupported = '-',  // by the leader
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
@@ -196,7 +175,7 @@ struct DirectGrant {
   uint32_t epoch;               // 16
   uint32_t is_for_verbs;        // 20: not 0: the socket only sets up a queue pair
   std::byte path[96];           // 24: then a verbs::ClientPath, which only the plug-in reads
-  uint64_t holder_incarnation;  // 120: 0 from release 0.3
+  uint64_t holder_incarnation;  // 120
 };
 inline constexpr uint32_t kGrantsRelaxedOrdering = 2;  // a further bit of `is_for_verbs`
 static_assert(sizeof(DirectGrant) == 128);
@@ -228,7 +207,7 @@ struct LossPacket {
 
 struct StatusReply {
   uint32_t magic;       // 0
-  uint32_t error;       // 4: 0, or an errno, and then no descriptor; ENOTSUP: an unknown query
+  uint32_t error;       // 4: 0, or an errno, and then no descriptor
   uint64_t text_bytes;  // 8: of JSON in the descriptor, without a NUL; kStored: of the page
 };
 static_assert(sizeof(StatusReply) == 16);

@@ -3,6 +3,7 @@
 //
 // Byte offsets, a session's life and who may write what: docs/internals/session_protocol.md. The
 // daemon makes the segment, sized as the client asked, and treats all of its content as hostile.
+// A change of these bytes raises kProtocol (base/protocol.hh).
 #pragma once
 
 #include <atomic>
@@ -28,8 +29,9 @@ inline constexpr uint32_t kStagingBlockBytes = 4096;
 // Each tag has a block for the options of a put: its encoded Attributes, then its scope's name.
 inline constexpr uint32_t kOptionsBlockBytes = 1408;
 inline constexpr uint32_t kTouchLanes = 16;
+inline constexpr uint32_t kTouchesPerRing = 65536;
+// objd takes so many of a lane's touches at each look, and more only as its budget allows.
 inline constexpr uint32_t kTouchesPerLane = 256;
-inline constexpr uint32_t kTouchesPerLongRing = 65536;
 inline constexpr uint32_t kDetailSlots = 16;
 inline constexpr uint32_t kDetailBytes = 1024;
 inline constexpr uint32_t kOwnerBytesMax = 31;
@@ -163,16 +165,16 @@ struct Request {
     uint32_t holder;       // 40: kGet, kCallAdd, kPrefetch: the node that a ticket names, or 0
     uint32_t if_exists;    // 44: kGet, kCallAdd: 1: do not wait for a put
     uint64_t after;        // 48: with kNewer
-    uint32_t is_expected;  // 56: kGet, kCallAdd: 1: OBJ_GET_EXPECTED; an objd of 0.4 ignores it
+    uint32_t is_expected;  // 56: kGet, kCallAdd: 1: OBJ_GET_EXPECTED
   };
   struct Lookup {
     int32_t timeout_ms;      // 24
     uint32_t count;          // 28: 1..kLookupIdsMax
     uint32_t batch;          // 32: the same for all requests of a call with several objects; else 0
     uint32_t with_versions;  // 36: 1: a VersionedPresence replaces each id
-    uint32_t misses_fast;    // 40: 1: OBJ_LOOKUP_MISS_FAST; an earlier objd ignores it
+    uint32_t misses_fast;    // 40: 1: OBJ_LOOKUP_MISS_FAST
     uint32_t is_for_read;    // 44: 1: a direct read follows, so objd may read ahead
-    uint32_t is_no_use;      // 48: 1: OBJ_LOOKUP_NO_USE; needs kFeatureNoUse
+    uint32_t is_no_use;      // 48: 1: OBJ_LOOKUP_NO_USE
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -198,7 +200,7 @@ struct Request {
     uint32_t count;        // 32: of the lane's requests
     uint32_t batch;        // 36: as that of Lookup
     uint32_t misses_fast;  // 40: likewise
-    uint32_t flags;        // 44: kRangesClip and its like, which an objd of 0.3 ignores
+    uint32_t flags;        // 44: kRangesClip and its like
   };
   struct View {
     uint64_t pin;  // 24: the word in the view's pin cell
@@ -245,21 +247,19 @@ enum class Outcome : uint16_t {
   kUnavailable = 11,  // other nodes or storage are needed and cannot be reached, or failed
   kDamaged = 12,      // it was spilled, and its record is damaged or gone
   kLost = 13,         // it was kept, and its last copy is gone
-  kUnsupported = 14,  // the request is of a later release than objd
 };
 
 // Completion.state of an object that is in storage and not in memory: no SlotState has it.
 inline constexpr uint16_t kStateSpilled = 4;
 
-// Completion::state of kOutOfMemory: what is full. 0: the arena, or objd does not say.
+// Completion::state of kOutOfMemory: what is full. 0: the arena.
 inline constexpr uint16_t kFullTable = 1;
 inline constexpr uint16_t kFullMemoryLimit = 2;
 
 // What a request that failed has changed.
 enum class Effect : uint32_t {
-  kUntold = 0,  // objd does not say, as in release 0.2
-  kNone = 1,
-  kUnknown = 2,  // it may have taken effect, or may yet
+  kNone = 0,
+  kUnknown = 1,  // it may have taken effect, or may yet
 };
 
 // Daemon to client, 64 bytes. Fields that an answer does not use are zero.
@@ -294,22 +294,22 @@ enum class RangePlace : uint32_t { kLocalMemory, kElsewhere, kNowhere, kUnknown 
 inline constexpr uint32_t kRangePlaces = 4;
 inline constexpr uint32_t kPlaces = static_cast<uint32_t>(Place::kSharedStorage) + 1;
 
-// Slots that one group of threads used, for the daemon's choice of victims, and what those threads
-// have read, for its metrics. Lossy: an entry may be overwritten or torn between threads of the
-// client without harm. Zero means empty. The counts wrap, and a libobj of 0.2 leaves them at zero.
+// What one group of threads has read, for the daemon's metrics. The counts wrap, and threads may
+// overwrite each other's steps without harm.
 struct TouchLane {
-  alignas(64) std::atomic<uint32_t> written;           // 0: touches ever logged
-  std::atomic<uint32_t> other_touches;                 // 4: those that are no hits of gets
-  std::atomic<uint32_t> lookups[kPlaces];              // 8: ids, by Place
-  std::atomic<uint32_t> ranges[kRangePlaces];          // 40: by RangePlace
-  uint32_t reserved[2];                                // 56
-  std::atomic<uint32_t> slot_plus_1[kTouchesPerLane];  // 64
+  alignas(64) std::atomic<uint32_t> written;   // 0: touches ever logged in its TouchRing
+  std::atomic<uint32_t> other_touches;         // 4: those that are no hits of gets
+  std::atomic<uint32_t> lookups[kPlaces];      // 8: ids, by Place
+  std::atomic<uint32_t> ranges[kRangePlaces];  // 40: by RangePlace
+  uint32_t reserved[2];                        // 56
 };
-static_assert(sizeof(TouchLane) == 64 + 4 * kTouchesPerLane);
+static_assert(sizeof(TouchLane) == 64);
 
-// Takes the place of a lane's `slot_plus_1` if both sides have kFeatureUses.
-struct LongTouchRing {
-  std::atomic<uint32_t> slot_plus_1[kTouchesPerLongRing];
+// The slots that the threads of a lane used, for the daemon's choice of victims. Lossy: an entry
+// may be overwritten. Zero means empty. It lies apart from its lane, so that only used pages take
+// memory.
+struct TouchRing {
+  std::atomic<uint32_t> slot_plus_1[kTouchesPerRing];
 };
 
 // Why an operation failed, as a sentence. Text `n` (from 1, never 0) lies in slot n % kDetailSlots
@@ -357,7 +357,7 @@ struct Layout {
   uint32_t staging_blocks;  // min(requests_max, kStagingBlocksMax)
   uint32_t range_lanes;     // min(requests_max / 4, kRangeLanesMax)
   uint64_t requests_offset, completions_offset, staging_offset, touches_offset, details_offset,
-      pins_offset, options_offset, ranges_offset, long_touches_offset, segment_bytes;
+      pins_offset, options_offset, ranges_offset, touch_rings_offset, segment_bytes;
 
   // REQUIRES: both in range.
   static constexpr Layout of(uint32_t requests_max, uint32_t pins_max) {
@@ -381,7 +381,7 @@ struct Layout {
     layout.options_offset = take(uint64_t{requests_max} * kOptionsBlockBytes);
     layout.range_lanes = requests_max / 4 < kRangeLanesMax ? requests_max / 4 : kRangeLanesMax;
     layout.ranges_offset = take(layout.range_lanes * sizeof(RangeLane));
-    layout.long_touches_offset = take(kTouchLanes * sizeof(LongTouchRing));
+    layout.touch_rings_offset = take(kTouchLanes * sizeof(TouchRing));
     layout.segment_bytes = end;
     return layout;
   }

@@ -16,7 +16,7 @@ inline constexpr uint32_t kLaneDataBytes = 1u << 20;
 
 // The flags of a kReadRanges.
 inline constexpr uint32_t kRangesClip = 1;  // objd may cut a range as direct::extent_of() does
-inline constexpr uint32_t kRangesInMetadata = 2;  // objd confirms it in Completion::metadata_bytes
+inline constexpr uint32_t kRangesInMetadata = 2;  // OBJ_RANGE_METADATA
 inline constexpr uint32_t kRangesEndRound = 4;    // a pause follows, so objd may wait for a put
 
 // Another node. Both fields are 0 if there is none.
@@ -52,7 +52,7 @@ enum class RangeVerdict : uint32_t {
   kLost = 12,        // it is kept, and the directory has declared it lost
   kStalled = 13,     // its holder delivers nothing, or its address is unknown
   kHolderDied = 14,  // no node has the object, and the request's holder has ended
-  kSilent = 15,      // its last holder is silent; kMissing without kFeatureSilentRanges
+  kSilent = 15,      // its last holder is silent
   kBadBuffer = 16,   // its registered buffer is unknown, too small or has shrunk
   kReplaced = 17,    // the bytes are those of a replaced put, which only `origin` names
   kBusy = 18,        // this node or its holder has no room for another connection
@@ -73,7 +73,7 @@ struct RangeResult {
 };
 static_assert(sizeof(RangeResult) == 32);
 
-// With kFeatureJudgedRanges, what a RangeResult is after all other verdicts. The client sends it
+// What a RangeResult is after all other verdicts. The client sends it
 // back with the range's next attempt, so that objd keeps nothing for a call between two requests.
 struct RangeFailure {
   uint64_t verdict_since_ns;  // 0: by objd's clock
@@ -84,8 +84,7 @@ struct RangeFailure {
 };
 static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
 
-// What the client sends in its place before the first failure. An objd of release 0.3 ignores it,
-// and a libobj of that release sends zeros.
+// What the client sends in its place before the first failure.
 struct RangeAdvice {
   uint64_t version_min = 0;                  // 0: that a hint or a ticket may lead to
   uint64_t follows_hint = 0;                 // 8: 1: the call has not tried it yet
@@ -98,9 +97,8 @@ static_assert(sizeof(RangeAdvice) == sizeof(RangeResult));
 inline constexpr uint32_t kRangeIsFinal = 1;        // it gets no further attempt
 inline constexpr uint32_t kRangeForgetsHolder = 2;  // further requests of its id name no holder
 
-// The client writes `requests`, and each range's last failure to `results`. With
-// kFeatureReplacedRanges, `origin` there names the put that the call has begun to read, or is 0.
-// The daemon writes `results` and `data`.
+// The client writes `requests`, and each range's last failure to `results`. There, `origin` names
+// the put that the call has begun to read, or is 0. The daemon writes `results` and `data`.
 struct RangeLane {
   RangeRequest requests[kLaneRangesMax];
   RangeResult results[kLaneRangesMax];

@@ -108,12 +108,10 @@ uint32_t Access::node() const {
   return node;
 }
 
-// An objd of 0.4 does not say, so half of its arena counts.
 uint64_t Access::spare_bytes() const {
   uint64_t spare = 0;
   (void)with(client_, [&](Client& session) {
-    spare = session.table().header().spare_bytes_plus_1.load(std::memory_order_relaxed);
-    spare = spare != 0 ? spare - 1 : session.arena_bytes() / 2;
+    spare = session.table().header().spare_bytes.load(std::memory_order_relaxed);
     return OBJ_OK;
   });
   return spare;
@@ -148,9 +146,8 @@ size_t Access::count_to_last(std::span<const obj_id> ids) const {
 
 int Access::find_member(const std::string& scope, int32_t timeout_ms) const {
   using enum session::ScopeLife;
-  std::array<char, 2> text{static_cast<char>(kUnsupported)};
+  std::array<char, 2> text{};
   const int status = with(client_, [&](Client& session) -> int {
-    if (!session.has(session::kFeatureScopeLife)) return OBJ_OK;
     const session::ScopeLifeQuery asked{scope_id_of(scope), timeout_ms};
     size_t needed_bytes = 0;
     return session.status_channel().query(query_with(session::StatusTopic::kScopeLife, asked),
@@ -158,7 +155,6 @@ int Access::find_member(const std::string& scope, int32_t timeout_ms) const {
   });
   if (status != OBJ_OK) return status;
   const session::ScopeLife life{text[0]};
-  if (life == kUnsupported) return find(scope, timeout_ms);
   if (life == kHasNone) return OBJ_ENOTFOUND;
   if (life != kHasMember) return fail(OBJ_ETIMEOUT, "the leader does not answer: allow more time");
   // The removal of that copy shows the scope's end at once.
@@ -183,7 +179,7 @@ int Access::get(const std::string& name, bool is_newer, int32_t timeout_ms,
       is_newer ? obj_get_newer(client_, &id, version, timeout_ms, &view, &version)
                : obj_get_versioned(client_, &id, timeout_ms, OBJ_GET_IF_EXISTS, &view, &version);
   if (status != OBJ_OK) return status == OBJ_ELOST && !is_newer ? OBJ_ENOTFOUND : status;
-  const bool fits = view.data_bytes >= bytes_min;  // a later release may append fields
+  const bool fits = view.data_bytes >= bytes_min;
   if (fits) std::memcpy(record.data(), view.data, std::min<size_t>(record.size(), view.data_bytes));
   (void)obj_release(client_, &view);
   if (fits) return OBJ_OK;

@@ -115,8 +115,7 @@ class Access {
   // OBJ_ENOTFOUND if it is absent or lost. It leaves a copy on this node, which a delete or the end
   // of its scope removes. So a repeated call sends no message.
   [[nodiscard]] int find(const std::string& name, int32_t timeout_ms) const;
-  // OBJ_ENOTFOUND if the leader says that the scope has no member. Beside a daemon of 0.4, that is
-  // if the object of its name is absent.
+  // OBJ_ENOTFOUND if the leader says that the scope has no member.
   [[nodiscard]] int find_member(const std::string& scope, int32_t timeout_ms) const;
   template <class Record>
   [[nodiscard]] int read(const std::string& name, int32_t timeout_ms, Record& record,
@@ -134,7 +133,8 @@ class Access {
   static std::span<std::byte> bytes_of(auto& record) {
     return std::as_writable_bytes(std::span(&record, 1));
   }
-  // A record that has grown says how long it was at first. The fields that one lacks stay.
+  // Records can outlast a stop of the cluster in storage, so one that has grown says how long it
+  // was at first. The fields that a shorter one lacks keep their values.
   template <class Record>
   static constexpr size_t least_bytes() {
     if constexpr (requires { Record::kBytesFirst; }) return Record::kBytesFirst;

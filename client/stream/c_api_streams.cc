@@ -115,12 +115,6 @@ int open_side(const char* call, obj_client* client, const char* name,
   }
   if (timeout_ms != OBJ_FOREVER) timeout_ms = std::max(timeout_ms, Deadline::kQueryMs);
   const Deadline deadline(timeout_ms, stream->options);
-  // An older objd refuses this before anything is put.
-  const obj_id any{};
-  uint64_t version = 0;
-  const int known = obj_get_newer(client, &any, UINT64_MAX, 0, nullptr, &version);
-  if (known != OBJ_ETIMEOUT) return known;
-  if (const int status = deadline.check()) return status;  // objd is silent
   if (const int status = join_run<Side>(*stream, deadline)) return status;
   *opened = stream.release();
   return OBJ_OK;

@@ -440,7 +440,6 @@ The descriptor becomes readable in these cases, and now and then without a cause
   side of a stream is late.
 - OBJ_EEXISTS refers to this node, or for an exclusive put to any node.
 - OBJ_ELIMIT also stands for the limits in objd's settings.
-- OBJ_EREFUSED also means that objd is too old for the call.
 - OBJ_ETOOLARGE also means that the objects of one *obj_get_many*() do not fit together.
 - OBJ_ECANCELLED also comes from _is_cancelled_ of *obj_read_ranges*() or of a stream.
 - OBJ_ENOTOWNER, with *access* = owner (*objd.conf*(5)), also means that the object or scope is another user's, or that the

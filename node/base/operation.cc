@@ -116,11 +116,10 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
 }
 
 [[gnu::noinline]] Result<Operation> decode_flagged(const Request& request, const Layout& layout) {
-  if (request.op == RequestOp::kCancel) return invalid("flags");  // it cannot be answered
-  if (request.flags != session::kNewer) return op::Unsupported{};
+  if (request.flags != session::kNewer) return invalid("flags");
   op::GetNewer get{id_of(request), request.get.after, request.get.timeout_ms};
   if (request.op == RequestOp::kWait) return get;
-  if (request.op != RequestOp::kGet) return op::Unsupported{};
+  if (request.op != RequestOp::kGet) return invalid("flags");
   if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");
   get.pin_cell = request.get.pin_cell;
   return get;
@@ -190,7 +189,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       return op::Push{id, request.push.node};
     case RequestOp::kForget: return op::Forget{request.push.node};
     case RequestOp::kDrain:
-      if (request.drain.action > session::DrainAction::kStartEvicting) return op::Unsupported{};
+      if (request.drain.action > session::DrainAction::kStartEvicting) return invalid("action");
       return op::Drain{request.drain.action, request.drain.timeout_ms};
     case RequestOp::kReadRanges:
       if (request.ranges.lane >= layout.range_lanes) return invalid("lane");
@@ -210,7 +209,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       if (request.scope.id == kNoScope) return invalid("scope");
       return op::EndScope{request.scope.id};
   }
-  return op::Unsupported{};
+  return invalid("op");
 }
 
 }  // namespace obj

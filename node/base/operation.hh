@@ -161,8 +161,6 @@ struct CloseScope {
 struct EndScope {
   ScopeId scope;
 };
-// A request of a later libobj.
-struct Unsupported {};
 
 }  // namespace op
 
@@ -171,7 +169,7 @@ using Operation =
                  op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
                  op::Drain, op::Forget, op::ReadRanges, op::Spill, op::Restore, op::CallAdd,
                  op::CallWait, op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope,
-                 op::ViewVersion, op::GetNewer, op::Unsupported>;
+                 op::ViewVersion, op::GetNewer>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -44,7 +44,7 @@ inline constexpr size_t kCarryingIdsMax = 16;
 inline constexpr size_t kCarriedBytesMax = 32 << 10;
 
 struct HolderQuery {
-  // What the holder does about an object that it lacks. It needs directory::wire::kFeatureParking.
+  // What the holder does about an object that it lacks.
   enum class Wait : uint8_t {
     kNo,       // it denies
     kYes,      // it denies, and answers again at the seal
@@ -114,8 +114,7 @@ struct HolderAnswer {
 
 inline constexpr size_t kNoticeUsesMax = 2048;  // about 40 KiB
 
-// The sender has used these objects of the receiver. It has no answer, and needs
-// directory::wire::kFeatureUses.
+// The sender has used these objects of the receiver. It has no answer.
 struct UseNotice {
   struct Use {
     ObjectId id{};
@@ -130,8 +129,7 @@ struct UseNotice {
 
 inline constexpr size_t kAheadIdsMax = 512;
 
-// Asks which objects the node has got just before and after this one. It needs
-// directory::wire::kFeatureReadAhead.
+// Asks which objects the node has got just before and after this one.
 struct AheadQuery {
   ObjectId id{};
   static auto fields(auto& m) { return std::tie(m.id); }

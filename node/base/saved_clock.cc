@@ -17,7 +17,7 @@ constexpr int64_t kClockLeadToleranceNs = 10'000'000;
 constexpr uint64_t kClockGapMaxNs = 10 * kClockSaveEveryNs;
 
 // The entry with the empty key is a pair of readings, of the wall clock and of the version clock.
-// All releases write that one, and those before 0.5 skip an entry of another size.
+// A journal from before release 0.5 has only that one.
 constexpr ObjectId kClockRecordKey{{1}};
 
 }  // namespace
@@ -43,7 +43,6 @@ void SavedClock::attach(Journal& journal, MachineClock machine, VersionClock& cl
   }
   const uint64_t wall_ns = clock.now();
   const uint64_t now_ns = clock.now_ns();
-  // An earlier release may have run since, and written only the pair.
   const bool is_exact = !machine_.boot.empty() && record_.boot == machine_.boot &&
                         record_.ages.version() == then && record_.ages.now_ns() <= now_ns;
   uint64_t passed_ns = now_ns - record_.ages.now_ns();

@@ -64,7 +64,6 @@ bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std:
     page = {.error = "the directory is too old to list with a delimiter: upgrade it"};
   }
   if (found->is_unflushed) page.gaps |= kGapUnflushed;
-  if (!knows_gaps) page.gaps = kGapOld;
   pending_.take(tag).done(std::move(page));
   return true;
 }

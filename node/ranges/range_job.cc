@@ -61,8 +61,7 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, const Terms& t
   const bool was_put_off = before.verdict == RangeVerdict::kLate;
   wanted_since_ns_ = was_put_off ? before.verdict_since_ns : sources_.now_ns;
   // Where the metadata of a replaced put begins is unknown.
-  const bool takes_replaced =
-      (terms.features & session::kFeatureReplacedRanges) != 0 && !terms.placing.in_metadata;
+  const bool takes_replaced = !terms.placing.in_metadata;
   for (uint32_t index = 0; index < terms.count; index++) {
     Entry& entry = entries_[index];
     entry.task.begin(lane.requests[index],
@@ -230,8 +229,7 @@ void RangeJob::locate(uint32_t index) {
   RangeTask& task = entry.task;
   auto advice = std::bit_cast<session::RangeAdvice>(lane_->results[index]);
   // This round has found no trace of the object yet, here or at a holder.
-  const bool is_fresh = task.result().verdict == RangeVerdict::kAbsent && !entry.is_partial &&
-                        (terms_.features & session::kFeatureJudgedRanges) != 0;
+  const bool is_fresh = task.result().verdict == RangeVerdict::kAbsent && !entry.is_partial;
   if (is_fresh && advice.verdict == RangeVerdict::kAbsent && task.request().holder.node == 0) {
     return locator_.await(index, task.id(), entry.located, sources_.now_ns);
   }
@@ -278,7 +276,7 @@ void RangeJob::note_no_copy(Entry& entry) {
   }
   if (status != LookupStatus::kUnknown) {
     result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
-    if (may_return(status) && (terms_.features & session::kFeatureSilentRanges) != 0) {
+    if (may_return(status)) {
       result.verdict = RangeVerdict::kSilent;
     }
     result.holder = {entry.located.last_holder, 0};
@@ -577,8 +575,7 @@ void RangeJob::write_results() {
     if (std::ranges::find(broken, entry.buffer) != broken.end()) {
       result.verdict = RangeVerdict::kBadBuffer;
     }
-    if (!session::names_put(result.verdict) &&
-        (terms_.features & session::kFeatureJudgedRanges) != 0) {
+    if (!session::names_put(result.verdict)) {
       auto before = std::bit_cast<session::RangeFailure>(lane_->results[index]);
       // The grace period for a holder that is restarting begins when it is no longer expected.
       if (sources_.peers != nullptr &&

@@ -64,7 +64,6 @@ class RangeJob {
     uint32_t count;
     bool is_local;  // only this node's memory and fallback file count
     bool misses_fast;
-    uint16_t features;  // of the client
     RangeTask::Placing placing;
     bool follows_hints;  // it has the time for a silent holder
     bool may_wait;       // these two as in RangeLocator::Terms

@@ -24,7 +24,7 @@ void RangeService::attach(ClusterParts& cluster) {
 
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-                        uint16_t features, uint64_t now_ns) {
+                        uint64_t now_ns) {
   if (!sources_) {
     const auto on_due = [this](uint64_t at_ns) { advance(at_ns); };
     sources_ =
@@ -41,7 +41,6 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
       .count = read.count,
       .is_local = read.timeout_ms == 0,
       .misses_fast = read.misses_fast,
-      .features = features,
       .placing = {(read.flags & session::kRangesClip) != 0,
                   (read.flags & session::kRangesInMetadata) != 0},
       .follows_hints = deadline_ns >= now_ns + HolderQueries::kHintedRangesNsMin,
@@ -204,7 +203,6 @@ void RangeService::answer(Lane& lane, session::Outcome outcome) {
   session::Completion completion{};
   completion.tag = lane.open->tag;
   completion.outcome = outcome;
-  completion.metadata_bytes = lane.open->terms.placing.in_metadata ? 1 : 0;
   drop_request(lane);
   completion.state = lane.job.is_reading() ? session::kLaneIsBusy : 0;
   answers_.complete(lane.session, completion, {});

@@ -34,7 +34,7 @@ class RangeService : private ReadCompletions {
 
   // Answers the request once, now or later, unless its session ends first.
   void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-            uint16_t features, uint64_t now_ns);
+            uint64_t now_ns);
   // Answers the request with kCancelled, if it is an open one of this service.
   void cancel(RequestId request);
   void end_session(SessionId session);

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <set>
 #include <span>
 #include <utility>
 #include <variant>
@@ -32,11 +31,6 @@ const char* text_of_work(session::RequestOp op) {
   return op == kReadRanges ? "a read of ranges" : "a request";
 }
 
-// An older libobj takes the end of the table for the end of the daemon.
-bool outlasts_handover(const Session& session) {
-  return (session.peer().features & session::kFeatureHandover) != 0;
-}
-
 manifest::Session saved_session_of(const Session& session, const SessionLine& line) {
   const Peer& peer = session.peer();
   return {.id = session.id(),
@@ -44,8 +38,6 @@ manifest::Session saved_session_of(const Session& session, const SessionLine& li
           .uid = peer.uid,
           .read_only = peer.read_only,
           .name = peer.name,
-          // The segment has only the parts that this release knows.
-          .features = static_cast<uint16_t>(peer.features & session::kFeatures),
           .first_incarnation = session.client_name().incarnation,
           .first_id = session.client_name().session_id,
           .requests_max = session.layout().requests_max,
@@ -53,12 +45,15 @@ manifest::Session saved_session_of(const Session& session, const SessionLine& li
           .details_written = session.details_written(),
           .segment = ManifestFile::pass_on(session.segment_file().get()),
           .bell_to_daemon = ManifestFile::pass_on(session.bell_to_daemon().get()),
-          .process = ManifestFile::pass_on(line.process().get())};
+          .bell_to_client = ManifestFile::pass_on(session.bell_to_client_rope().get()),
+          .socket = ManifestFile::pass_on(line.socket().get()),
+          .process = ManifestFile::pass_on(line.process().get()),
+          .open_query = line.open_query()};
 }
 
 Caller caller_of_adopted(const Session& session) {
-  return {session.id(),           session.peer().read_only, session.staging(),
-          &session.range_lanes(), session.peer().features,  session.peer().access};
+  return {session.id(), session.peer().read_only, session.staging(), &session.range_lanes(),
+          session.peer().access};
 }
 
 // A timeout of 0 would make it a poll, which is another request.
@@ -88,38 +83,18 @@ void Handover::save_long_gets(ManifestFile& out) {
   }
 }
 
-// `creators` gets the sessions that have unsealed objects.
-SavedStore Handover::save_store(ManifestFile& out, std::set<SessionId>& creators) {
+SavedStore Handover::save_store(ManifestFile& out) {
   using enum SavedObject::State;
   return core_.store().save([&](SavedObject& object) {
     const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
     if (is_unsealed && object.creator != kStagedSession) {
-      const Session* const creator = sessions_.peek(object.creator);
-      if (creator == nullptr) return;
-      if (!outlasts_handover(*creator)) object.state = kDeletedUnsealed;
-      creators.insert(object.creator);
+      if (sessions_.peek(object.creator) == nullptr) return;
     } else if (object.origin == 0) {
       // The successor would compute another, from its own incarnation.
       object.origin = core_.origin_of(placement_of(object));
     }
     out.add(object);
   });
-}
-
-// A detached session is kept while its process may read or write the arena.
-void Handover::save_session(const Session& session, bool has_unsealed, ManifestFile& out) {
-  const SessionLine& line = *lines_.at(session.id());
-  if (!outlasts_handover(session)) {
-    std::vector<HeldPin> pins;
-    session.collect_pins(table_.slot_count(), pins);
-    if (has_unsealed || !pins.empty()) out.add(saved_session_of(session, line));
-    return;
-  }
-  manifest::Session saved = saved_session_of(session, line);
-  saved.bell_to_client = ManifestFile::pass_on(session.bell_to_client_rope().get());
-  saved.socket = ManifestFile::pass_on(line.socket().get());
-  saved.open_query = line.open_query();
-  out.add(saved);
 }
 
 void Handover::save_scopes(ManifestFile& out) {
@@ -138,7 +113,7 @@ void Handover::save_scopes(ManifestFile& out) {
 void Handover::save_buffers(ManifestFile& out) {
   for (const auto& [key, buffer] : core_.buffers().all()) {
     const auto& memory = static_cast<const ClientMemory&>(*buffer);
-    if (!memory.is_intact() || !outlasts_handover(*sessions_.peek(key.first))) continue;
+    if (!memory.is_intact()) continue;
     out.add(manifest::Buffer{key.first, key.second, ManifestFile::pass_on(memory.file().get()),
                              memory.extent().offset, memory.extent().size_bytes,
                              memory.is_sealed()});
@@ -188,11 +163,10 @@ void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& o
 }
 
 SavedStore Handover::save_node(ManifestFile& out) {
-  std::set<SessionId> creators;
-  const SavedStore saved = save_store(out, creators);
+  const SavedStore saved = save_store(out);
   table_.end_handover();
   for (const Session* const session : sessions_.living()) {
-    save_session(*session, creators.contains(session->id()), out);
+    out.add(saved_session_of(*session, *lines_.at(session->id())));
   }
   save_scopes(out);
   save_buffers(out);
@@ -210,14 +184,13 @@ std::expected<void, std::string> Handover::adopt_session(Inheritance& inheritanc
       sessions_.peek(saved.id) != nullptr) {
     return std::unexpected(failed + "its numbers are impossible");
   }
-  auto session =
-      Session::adopt(saved.id,
-                     {saved.pid, saved.uid, saved.read_only, saved.name, saved.features,
-                      access_of(saved.socket.fd, access_)},
-                     session::Layout::of(saved.requests_max, saved.pins_max),
-                     {inheritance.take(saved.segment), inheritance.take(saved.bell_to_daemon),
-                      inheritance.take(saved.bell_to_client)},
-                     saved.details_written);
+  auto session = Session::adopt(
+      saved.id,
+      {saved.pid, saved.uid, saved.read_only, saved.name, access_of(saved.socket.fd, access_)},
+      session::Layout::of(saved.requests_max, saved.pins_max),
+      {inheritance.take(saved.segment), inheritance.take(saved.bell_to_daemon),
+       inheritance.take(saved.bell_to_client)},
+      saved.details_written);
   if (!session) return std::unexpected(failed + log::Field("", session.error()).value);
   session->set_client_name({saved.first_incarnation, saved.first_id});
   sessions_.admit(std::make_unique<Session>(std::move(*session)));
@@ -336,10 +309,8 @@ void Handover::thaw_sessions(Inheritance& inheritance,
                              const std::function<void(Session&, Arrival)>& connect) {
   const manifest::Reader& reader = inheritance.reader();
   for (const manifest::CallId& saved : reader.all<manifest::CallId>()) {
-    const Session* const session = sessions_.peek(saved.session);
-    if (session != nullptr && (session->peer().features & session::kFeatureHandover) != 0) {
+    if (const Session* const session = sessions_.peek(saved.session))
       repeat_call_id(*session, saved);
-    }
   }
   const auto sessions = reader.all<manifest::Session>();
   for (const manifest::Session& saved : sessions) {

@@ -7,7 +7,6 @@
 #include <expected>
 #include <functional>
 #include <memory>
-#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -57,8 +56,7 @@ class Handover {
 
  private:
   void save_long_gets(ManifestFile& out);
-  SavedStore save_store(ManifestFile& out, std::set<SessionId>& creators);
-  void save_session(const Session& session, bool has_unsealed, ManifestFile& out);
+  SavedStore save_store(ManifestFile& out);
   void save_scopes(ManifestFile& out);
   void save_buffers(ManifestFile& out);
   std::expected<void, std::string> adopt_session(Inheritance& inheritance,

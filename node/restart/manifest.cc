@@ -20,7 +20,7 @@ uint64_t checksum_of(Frame kind, std::span<const std::byte> body, uint64_t befor
 }  // namespace
 
 Writer::Writer(Sink sink) : sink_(std::move(sink)) {
-  sink_(ByteWriter().u64(kMagic).u64(kVersion).bytes());
+  sink_(ByteWriter().u64(kMagic).u64(kProtocol).bytes());
 }
 
 void Writer::add(const Message& message) {
@@ -56,9 +56,9 @@ std::expected<Reader, std::string> Reader::open(std::span<const std::byte> bytes
   ByteReader in(bytes);
   if (in.u64() != kMagic) return std::unexpected("it is no manifest of objd");
   uint64_t checksum = in.u64();
-  if (checksum != kVersion) {
-    return std::unexpected("it has version " + std::to_string(checksum) + ", and this objd reads " +
-                           std::to_string(kVersion));
+  if (checksum != kProtocol) {
+    const auto theirs = static_cast<uint16_t>(checksum);
+    return std::unexpected(why_refused("the running objd", theirs, "the new one"));
   }
   Reader reader;
   while (true) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/restart/manifest.hh -- what a daemon tells its successor. See docs/internals/restart.md.
 //
-// Later releases read it, so it grows as base/fields.hh says: append fields and messages.
+// A change of its bytes raises kProtocol.
 #pragma once
 
 #include <array>
@@ -17,6 +17,7 @@
 
 #include "base/byte_codec.hh"
 #include "base/fields.hh"
+#include "base/protocol.hh"
 #include "directory/scope_record.hh"
 #include "store/succession.hh"
 
@@ -91,7 +92,6 @@ struct Session {
   uint32_t uid = 0;
   bool read_only = false;
   std::string name{};
-  uint16_t features = 0;
   uint64_t first_incarnation = 0;  // these two: session::ClientName
   uint64_t first_id = 0;
   uint32_t requests_max = 0;
@@ -100,14 +100,14 @@ struct Session {
   File segment{};
   File bell_to_daemon{};
   File bell_to_client{};
-  File socket{};  // none: the session is detached, and only its pins and unsealed objects count
+  File socket{};
   File process{};
   std::vector<uint8_t> open_query{};
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.pid, m.uid, m.read_only, m.name, m.features, m.first_incarnation,
-                    m.first_id, m.requests_max, m.pins_max, m.details_written, m.segment,
-                    m.bell_to_daemon, m.bell_to_client, m.socket, m.process, m.open_query);
+    return std::tie(m.id, m.pid, m.uid, m.read_only, m.name, m.first_incarnation, m.first_id,
+                    m.requests_max, m.pins_max, m.details_written, m.segment, m.bell_to_daemon,
+                    m.bell_to_client, m.socket, m.process, m.open_query);
   }
 };
 
@@ -197,11 +197,10 @@ struct Addresses {
 using Message = std::variant<Settings, Daemon, Session, Request, CallId, Scope, ScopeUse, Buffer,
                              LossSocket, Connection, Guests, Addresses>;
 
-// The bytes are the magic, the version as u64, and frames: a kind as u32, the length as u32, a
-// checksum as u64, and the body. Each checksum covers all that came before.
+// The bytes are the magic, kProtocol as u64, and frames: a kind as u32, the length as u32, a
+// checksum as u64, and the body. Each checksum covers all that came before. The first 16 bytes
+// never change, so that any release can explain its refusal.
 inline constexpr uint64_t kMagic = 0x494e414d444a424f;  // "OBJDMANI"
-// It rises only if an older reader would misunderstand the bytes.
-inline constexpr uint64_t kVersion = 1;
 enum class Frame : uint32_t { kMessages = 0, kObjects = 1, kEnd = 2 };
 
 // It does no I/O, and passes its bytes to the sink in pieces.
@@ -222,7 +221,7 @@ class Writer {
   const Sink sink_;
   ByteWriter body_;
   Frame kind_ = Frame::kMessages;
-  uint64_t checksum_ = kVersion;
+  uint64_t checksum_ = kProtocol;
 };
 
 // Lifetime: the bytes must outlive it.

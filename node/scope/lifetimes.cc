@@ -97,8 +97,6 @@ void Lifetimes::list(uint64_t now_ns, ListReader done) {
 
 void Lifetimes::ask_life(ScopeId scope, uint64_t now_ns, uint64_t deadline_ns,
                          ScopeLives::Reader done) {
-  if (leader_ && leader_->client().leader_lacks(directory::wire::kFeatureScopeLives))
-    return done(ScopeLives::Life::kUnsupported);
   lives_.ask(scope, now_ns, deadline_ns, std::move(done));
 }
 

@@ -51,7 +51,7 @@ std::string printable_name(const char (&name)[session::kNameBytes]) {
 Welcome refusal(WelcomeStatus status, const char* text) {
   Welcome welcome{};
   welcome.magic = session::kHelloMagic;
-  welcome.version = session::kProtocolVersion;
+  welcome.version = kProtocol;
   welcome.status = status;
   std::strncpy(welcome.text, text, sizeof welcome.text - 1);
   return welcome;
@@ -164,13 +164,17 @@ void Acceptor::on_pending(PendingConnection& pending) {
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   UniqueFd socket = dismiss(pending);
   if (size <= 0) return;  // it left
-  if (size != sizeof hello || hello.magic != session::kHelloMagic) {
-    return send_refusal(socket.get(), refusal(WelcomeStatus::kBadHello, "not a hello of libobj"));
+  // The hello of another protocol may have another size.
+  const bool has_version =
+      std::cmp_greater_equal(size, offsetof(Hello, flags)) && hello.magic == session::kHelloMagic;
+  if (has_version && hello.version != kProtocol) {
+    const std::string why = why_refused("this libobj", hello.version, "objd");
+    Welcome welcome = refusal(WelcomeStatus::kVersion, why.c_str());
+    welcome.version = hello.version;
+    return send_refusal(socket.get(), welcome);
   }
-  if (hello.version != session::kProtocolVersion) {
-    return send_refusal(socket.get(),
-                        refusal(WelcomeStatus::kVersion,
-                                "libobj and objd are of different versions: install the same"));
+  if (!has_version || size != sizeof hello) {
+    return send_refusal(socket.get(), refusal(WelcomeStatus::kBadHello, "not a hello of libobj"));
   }
   greet(std::move(socket), hello);
 }
@@ -180,15 +184,13 @@ void Acceptor::greet(UniqueFd socket, const Hello& hello) {
   socklen_t size = sizeof credentials;
   if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &credentials, &size) != 0) return;
   const bool read_only = (hello.flags & session::kHelloReadOnly) != 0;
-  const Peer peer{credentials.pid, credentials.uid,
-                  read_only,       printable_name(hello.name),
-                  hello.flags,     access_of(socket.get(), policy_)};
+  const Peer peer{credentials.pid, credentials.uid, read_only, printable_name(hello.name),
+                  access_of(socket.get(), policy_)};
   UniqueFd process = open_process(socket.get(), credentials.pid);
 
   Welcome welcome = refusal(WelcomeStatus::kAccepted, "");
   const std::vector<int> fds = handler_.on_hello(hello, peer, welcome);
   if (welcome.status != WelcomeStatus::kAccepted) return send_refusal(socket.get(), welcome);
-  welcome.features = session::kDaemonFeatures;
   if (!send_packet(socket.get(), std::as_bytes(std::span(&welcome, 1)), fds)) {
     return handler_.on_not_welcomed(welcome.session_id);
   }

@@ -216,20 +216,19 @@ void Session::collect_reads(ClientReads& totals) {
 
 uint32_t Session::collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max) {
   using session::kTouchesPerLane;
+  using session::kTouchesPerRing;
   const auto* const lanes = at<const session::TouchLane>(layout_.touches_offset);
-  const auto* const long_rings = at<const session::LongTouchRing>(layout_.long_touches_offset);
-  const bool is_long = (peer_.features & session::kFeatureUses) != 0;
-  const uint32_t length = is_long ? session::kTouchesPerLongRing : kTouchesPerLane;
+  const auto* const rings = at<const session::TouchRing>(layout_.touch_rings_offset);
   uint32_t extra = 0;
   for (uint32_t lane = 0; lane < session::kTouchLanes; lane++) {
     const uint32_t written = lanes[lane].written.load(std::memory_order_acquire);
     const uint32_t unread = written - std::exchange(touches_read_[lane], written);
     if (unread == 0) continue;
-    const uint32_t fresh = std::min({unread, length, kTouchesPerLane + extra_max - extra});
+    const uint32_t fresh = std::min({unread, kTouchesPerRing, kTouchesPerLane + extra_max - extra});
     extra += fresh - std::min(fresh, kTouchesPerLane);
-    const auto* const ring = is_long ? long_rings[lane].slot_plus_1 : lanes[lane].slot_plus_1;
     for (uint32_t n = written - fresh; n != written; n++) {
-      const uint32_t entry = ring[n & (length - 1)].load(std::memory_order_relaxed);
+      const uint32_t entry =
+          rings[lane].slot_plus_1[n % kTouchesPerRing].load(std::memory_order_relaxed);
       if (entry != 0) slots.push_back(entry - 1);
     }
   }

@@ -30,7 +30,6 @@ struct Peer {
   uint32_t uid;
   bool read_only;
   std::string name;
-  uint16_t features = 0;  // of its libobj
   Access access{};
 };
 

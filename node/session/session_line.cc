@@ -93,11 +93,8 @@ void SessionLine::on_query(std::span<const std::byte> bytes) {
   }
   StatusQuery query;
   std::memcpy(&query, &packet, sizeof query);
-  if (size != sizeof query || query.magic != session::kStatusMagic) {
+  if (size != sizeof query || query.magic != session::kStatusMagic || !is_known(query.topic)) {
     return end("bad packet on the socket", true);
-  }
-  if (!session::is_known(query.topic)) {
-    return answer_with(std::unexpected(Error{ErrorCode::kVersion, ENOTSUP, "topic"}), 0);
   }
   events_.on_line_status(session_, query);
 }

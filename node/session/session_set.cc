@@ -144,12 +144,12 @@ void SessionSet::earn_touches() {
   constexpr uint64_t kNsATouch = 1000;
   const uint64_t earned = (monotonic_ns() - earned_ns_) / kNsATouch;
   earned_ns_ += earned * kNsATouch;
-  extra_touches_ = static_cast<uint32_t>(
-      std::min<uint64_t>(extra_touches_ + earned, session::kTouchesPerLongRing));
+  extra_touches_ =
+      static_cast<uint32_t>(std::min<uint64_t>(extra_touches_ + earned, session::kTouchesPerRing));
 }
 
 void SessionSet::keep_touches(Session& ending) {
-  constexpr std::ptrdiff_t kKept = session::kTouchesPerLongRing;
+  constexpr std::ptrdiff_t kKept = session::kTouchesPerRing;
   earn_touches();
   extra_touches_ -= ending.collect_touches(left_touches_, extra_touches_);
   if (std::ssize(left_touches_) > 2 * kKept) {

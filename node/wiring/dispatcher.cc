@@ -111,13 +111,12 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Forget& args) { forget(request, args, caller.access); },
       [&](const op::ReadRanges& args) {
         if (parts_.ranges == nullptr) return parts_.answer(request, Outcome::kUnavailable);
-        parts_.ranges->read(request, args, *caller.range_lanes, caller.features, now_ns);
+        parts_.ranges->read(request, args, *caller.range_lanes, now_ns);
       },
       [&](const op::Spill& args) { spill(request, args); },
       [&](const op::OpenScope& args) { scoped_->members().open(request, args, caller.access); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
       [&](const op::EndScope& args) { scoped_->members().end(request, args.scope, caller.access); },
-      [&](const op::Unsupported&) { parts_.answer(request, Outcome::kUnsupported); },
   };
   std::visit(route, operation);
 }

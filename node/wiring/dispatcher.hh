@@ -26,7 +26,6 @@ struct Caller {
   bool read_only;
   std::span<const std::byte> staging;  // the session's staging blocks, which the client can write
   const SharedLanes* range_lanes = nullptr;
-  uint16_t features = 0;  // of its libobj
   Access access{};
 };
 

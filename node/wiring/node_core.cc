@@ -115,8 +115,8 @@ inline void NodeCore::set_alarms() {
 [[gnu::noinline]] void NodeCore::keep_house(uint64_t now_ns) {
   parts_.leases.step(now_ns);
   lifetimes_->keep_house();
-  store_.control_header().spare_bytes_plus_1.store(store_.room().room_for_copies() + 1,
-                                                   std::memory_order_relaxed);
+  store_.control_header().spare_bytes.store(store_.room().room_for_copies(),
+                                            std::memory_order_relaxed);
   service_.governor().keep_house();
   if (cluster_ != nullptr) cluster_->keep_house(now_ns);
 }

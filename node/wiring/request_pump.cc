@@ -48,11 +48,7 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t& now
   // The clock is read after the ring. Otherwise a stall would date a put before its call, and the
   // put could displace one that another node has made meanwhile.
   now_ns = monotonic_ns();
-  const Caller caller{id,
-                      session.peer().read_only,
-                      session.staging(),
-                      &session.range_lanes(),
-                      session.peer().features,
+  const Caller caller{id, session.peer().read_only, session.staging(), &session.range_lanes(),
                       session.peer().access};
   uint32_t taken = 0;
   uint32_t call_begins_at = 0;

@@ -227,9 +227,6 @@ cdef class LookupCall(Call):
         cdef void* thread = enter_start(session.client)
         cdef int status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
                                                 self.flags, found, versions, &self.handle)
-        if status == OBJ_EREFUSED:
-            status = obj_lookup_with_async(session.client, ids, self.count, self.timeout_ms,
-                                           self.flags, found, NULL, &self.handle)
         leave_start(thread)
         if status != OBJ_OK:
             raise failure(status, None)

@@ -39,7 +39,6 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
         OBJ_ELIMIT
-        OBJ_EREFUSED
         OBJ_EDISCONNECTED
         OBJ_EEND
 

@@ -116,8 +116,6 @@ def look_up(Client client not None, tuple keys not None, timeout, type presence 
                            | (0 if is_use else OBJ_LOOKUP_NO_USE))
     with nogil:
         status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, versions)
-        if status == OBJ_EREFUSED:
-            status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, NULL)
     if status != OBJ_OK and status != OBJ_ETIMEOUT:
         raise failure(status, None)
     return presences(presence, found, versions, count), status != OBJ_OK

@@ -10,12 +10,12 @@
 #include <cstdint>
 #include <type_traits>
 
+#include "base/protocol.hh"
 #include "store/shared/lifeline.hh"
 
 namespace obj {
 
 inline constexpr uint64_t kControlMagic = 0x314c424154424a4f;  // "OJBTABL1" as bytes, little endian
-inline constexpr uint32_t kControlVersion = 2;
 inline constexpr uint64_t kControlHeaderBytes = 4096;
 
 // How the clients of this node may find the holder for a direct read (docs/internals/direct.md).
@@ -25,7 +25,7 @@ inline constexpr uint32_t kHolderEpochs = 512;
 struct ControlHeader {
   // Written before the segment is shared; constant afterwards.
   uint64_t magic;         // 0
-  uint32_t version;       // 8
+  uint32_t version;       // 8: kProtocol
   uint32_t slot_count;    // 12: a table holds at most this many objects
   uint32_t bucket_count;  // 16: a power of two
   uint32_t reserved;      // 20
@@ -44,14 +44,14 @@ struct ControlHeader {
   // with membarrier(2), so that clients need no fence. See docs/internals/pin_protocol.md.
   alignas(64) std::atomic<uint32_t> releases_wanted;  // 128
 
-  // Not held: the daemon is gone, and what the table shows with it. On the line above, which every
-  // release reads anyway.
+  // Not held: the daemon is gone, and what the table shows with it. On the line above, which the
+  // release of each view reads anyway.
   Lifeline lifeline;  // 136
 
   // 1, before the lifeline is dropped: a successor serves the same sessions, with a new table.
   alignas(64) std::atomic<uint32_t> is_handed_over;  // 192
-  // The bytes that are free or cache, plus 1, as of the last tick. 0: objd does not say. Relaxed.
-  std::atomic<uint64_t> spare_bytes_plus_1;  // 200
+  // The bytes that are free or cache, as of the last tick. Relaxed.
+  std::atomic<uint64_t> spare_bytes;  // 200
 
   alignas(64) std::atomic<DirectMode> direct_mode;  // 256
   // By a holder's number, modulo their count. A direct connection may be used only while its

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // store/shared/hint_table.hh -- where a node expects the objects of other nodes, and which of their
-// versions it no longer accepts. Released clients read this layout: see docs/internals/hints.md.
+// versions it no longer accepts. Clients read this layout: see docs/internals/hints.md.
 #pragma once
 
 #include <algorithm>

@@ -35,7 +35,7 @@ constexpr uint64_t control_generation(ControlWord word) { return word >> 16; }
 inline constexpr uint64_t kGenerationMax = (uint64_t{1} << 48) - 1;
 
 // Written by the daemon alone; read by clients (read-only mapping) and by other nodes' READs, so
-// its layout is a wire format: whoever changes it raises kControlVersion.
+// its layout is a wire format: whoever changes it raises kProtocol.
 //
 // Ordering: a reader loads `control` (acquire), then the fields (acquire), then `control` again.
 // The daemon moves `control` to a new generation before it stores any field, and stores fields with

@@ -16,7 +16,7 @@ Result<TableView> TableView::over(std::span<const std::byte> segment) {
   if (segment.size() < kControlHeaderBytes) return std::unexpected(kBadSegment);
   const auto* header = reinterpret_cast<const ControlHeader*>(segment.data());
   if (header->magic != kControlMagic) return std::unexpected(kBadSegment);
-  if (header->version != kControlVersion) {
+  if (header->version != kProtocol) {
     return std::unexpected(Error{ErrorCode::kVersion, 0, "control segment"});
   }
   if (!std::has_single_bit(header->bucket_count) || header->slots_offset % alignof(Slot) != 0 ||

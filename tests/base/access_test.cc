@@ -62,7 +62,6 @@ TEST(Owner, golden_bytes_in_the_attributes) {
   ByteWriter out;
   encode_attributes(read, out);
   EXPECT_EQ(to_hex(out.bytes()), to_hex(golden));
-  EXPECT_EQ(without_extensions(read)->owner, kNoUser);
 }
 
 TEST(Owner, that_a_client_names_is_replaced) {

@@ -73,7 +73,6 @@ TEST(Attributes, carry_durability_and_unknown_extensions_unchanged) {
   EXPECT_EQ(decoded->name, "ab");
   EXPECT_EQ(bytes_of(decoded), bytes);
   EXPECT_EQ(encoded_bytes(decoded), bytes.size());
-  EXPECT_EQ(without_extensions(decoded), sample());
 }
 
 TEST(Attributes, golden_bytes_of_a_replacing_put) {
@@ -82,7 +81,6 @@ TEST(Attributes, golden_bytes_of_a_replacing_put) {
   const AttributesRef replacing(attributes);
   EXPECT_EQ(bytes_of(replacing), extended({3, 0}));
   EXPECT_EQ(decode_attributes(extended({3, 0})), replacing);
-  EXPECT_EQ(without_extensions(replacing), sample());
   EXPECT_FALSE(decode_attributes(extended({3, 1, 0})));
 }
 

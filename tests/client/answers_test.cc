@@ -48,8 +48,7 @@ TEST(Answers, are_told_without_memory) {
                                         {Outcome::kUnavailable, OBJ_EUNAVAILABLE},
                                         {Outcome::kTooLarge, OBJ_ETOOLARGE},
                                         {Outcome::kDamaged, OBJ_EDAMAGED},
-                                        {Outcome::kLost, OBJ_ELOST},
-                                        {Outcome::kUnsupported, OBJ_EREFUSED}}) {
+                                        {Outcome::kLost, OBJ_ELOST}}) {
     Operation operation;
     operation.reset(Order{Order::Kind::kGet});
     operation.start(0, Operation::kNone);

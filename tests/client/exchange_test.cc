@@ -31,14 +31,17 @@ class ExchangeTest : public testing::Test {
           .value();
   Doorbell doorbell_{table_.header(), daemon_.bell_to_daemon.get()};
   PinPool pins_{kSizes.pins_max, daemon_.header().pin_cells_used, process_epoch().value()};
-  LocalReader reader_{view_,
-                      {static_cast<const std::byte*>(nullptr), kSizes.arena_bytes},
-                      {&daemon_.pin_cell(0), kSizes.pins_max},
-                      pins_,
-                      TouchLog({daemon_.file.at<session::TouchLane>(daemon_.layout.touches_offset),
-                                session::kTouchLanes}),
-                      doorbell_,
-                      1};
+  LocalReader reader_{
+      view_,
+      {static_cast<const std::byte*>(nullptr), kSizes.arena_bytes},
+      {&daemon_.pin_cell(0), kSizes.pins_max},
+      pins_,
+      TouchLog({daemon_.file.at<session::TouchLane>(daemon_.layout.touches_offset),
+                session::kTouchLanes},
+               {daemon_.file.at<session::TouchRing>(daemon_.layout.touch_rings_offset),
+                session::kTouchLanes}),
+      doorbell_,
+      1};
   Exchange exchange_{daemon_.file.mapping.bytes(), daemon_.layout,
                      ExtentBounds{kSizes.arena_bytes, kSizes.slots}, reader_, doorbell_};
   std::deque<Operation> operations_;

@@ -209,8 +209,8 @@ TEST_F(ObjectsTest, uses_are_noted_for_the_daemon) {
   uint32_t touches = 0;
   auto* const lanes =
       daemon_.segment().file.at<session::TouchLane>(daemon_.segment().layout.touches_offset);
-  auto* const rings = daemon_.segment().file.at<session::LongTouchRing>(
-      daemon_.segment().layout.long_touches_offset);
+  auto* const rings =
+      daemon_.segment().file.at<session::TouchRing>(daemon_.segment().layout.touch_rings_offset);
   for (uint32_t lane = 0; lane < session::kTouchLanes; lane++) {
     touches += lanes[lane].written.load();
     if (lanes[lane].written.load() > 0) {

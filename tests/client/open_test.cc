@@ -78,26 +78,6 @@ class OpenTest : public testing::Test {
 
 TEST_F(OpenTest, opens_and_closes) { EXPECT_EQ(open_with(welcome(), fds()), OBJ_OK); }
 
-TEST_F(OpenTest, asks_a_daemon_of_the_first_release_for_no_buffer) {
-  std::thread daemon([&] {
-    const UniqueFd socket = listener_.accept();
-    session::Hello hello{};
-    EXPECT_EQ(::recv(socket.get(), &hello, sizeof hello, 0), ssize_t{sizeof hello});
-    Welcome old = welcome();
-    old.features = 0;
-    send_packet(socket.get(), &old, sizeof old, fds());
-    EXPECT_EQ(::recv(socket.get(), &hello, sizeof hello, 0), 0) << "a query would end the session";
-  });
-  obj_client* client = nullptr;
-  EXPECT_EQ(obj_open(listener_.path().c_str(), nullptr, &client), OBJ_OK);
-  void* memory = nullptr;
-  EXPECT_EQ(obj_alloc(client, 1, &memory), OBJ_EREFUSED);
-  EXPECT_THAT(obj_last_error(), HasSubstr("obj_alloc()"));
-  EXPECT_EQ(obj_register(client, &memory, 1, 0, 0), OBJ_EREFUSED);
-  obj_close(client);
-  daemon.join();
-}
-
 TEST_F(OpenTest, says_who_is_missing_when_nothing_listens) {
   EXPECT_EQ(open_at("/nonexistent/objd.sock"), OBJ_EDISCONNECTED);
   EXPECT_THAT(obj_last_error(), HasSubstr("/nonexistent/objd.sock"));
@@ -134,14 +114,15 @@ TEST_F(OpenTest, refuses_a_refusal_text_without_an_end) {
   EXPECT_EQ(open_with(refusal, {}), OBJ_EREFUSED);
 }
 
-TEST_F(OpenTest, names_both_versions_when_they_differ) {
+TEST_F(OpenTest, names_both_releases_and_the_remedy_when_the_protocols_differ) {
   Welcome other = welcome();
-  other.version = 9;
-  EXPECT_EQ(open_with(other, fds()), OBJ_EREFUSED);
-  EXPECT_THAT(obj_last_error(), HasSubstr("version 9"));
-  // A welcome of that version may be of another size.
-  EXPECT_EQ(open_against([&](int socket) { send_packet(socket, &other, 16, {}); }), OBJ_EREFUSED);
-  EXPECT_THAT(obj_last_error(), HasSubstr("version 9"));
+  other.version = 3;
+  for (const size_t size : {sizeof other, size_t{16}}) {
+    EXPECT_EQ(open_against([&](int socket) { send_packet(socket, &other, size, {}); }),
+              OBJ_EREFUSED);
+    EXPECT_THAT(obj_last_error(), HasSubstr("release 0.5 or older, and this libobj that of " +
+                                            release_of(kProtocol) + "; stop the cluster"));
+  }
 }
 
 TEST_F(OpenTest, refuses_garbage_of_any_size) {
@@ -218,8 +199,8 @@ TEST_F(OpenTest, refuses_a_control_segment_that_is_none) {
   table_.header().magic = kControlMagic;
   table_.header().version = 99;
   EXPECT_EQ(open_with(welcome(), fds()), OBJ_EREFUSED);
-  EXPECT_THAT(obj_last_error(), HasSubstr("version"));
-  table_.header().version = kControlVersion;
+  EXPECT_THAT(obj_last_error(), HasSubstr("control segment"));
+  table_.header().version = kProtocol;
   table_.header().slot_count = UINT32_MAX;
   EXPECT_EQ(open_with(welcome(), fds()), OBJ_EREFUSED);
 }

@@ -54,15 +54,10 @@ TEST_F(Outcomes, one_status_has_both_and_the_next_failure_has_its_own) {
   EXPECT_EQ(obj_outcome_unknown(), 0);
 }
 
-TEST_F(Outcomes, an_older_daemon_is_doubted_unless_it_refuses) {
+TEST_F(Outcomes, a_get_changes_nothing) {
   const ClientHandle client = open_failing();
-  const obj_id untold = failing(Outcome::kUnavailable, Effect::kUntold);
-  EXPECT_EQ(obj_delete(client.get(), &untold), OBJ_EUNAVAILABLE);
-  EXPECT_EQ(obj_outcome_unknown(), 1);
   obj_view view{};
-  EXPECT_EQ(obj_get(client.get(), &untold, 0, &view), OBJ_EUNAVAILABLE);
-  EXPECT_EQ(obj_outcome_unknown(), 0);
-  EXPECT_EQ(put(client, failing(Outcome::kExists, Effect::kUntold), "x"), OBJ_EEXISTS);
+  EXPECT_EQ(obj_get(client.get(), &unknown_, 0, &view), OBJ_EUNAVAILABLE);
   EXPECT_EQ(obj_outcome_unknown(), 0);
 }
 

@@ -43,6 +43,9 @@ Request cancel_request(uint32_t target_tag) {
 TEST_F(HostileClient, is_ended_for_each_kind_of_nonsense) {
   const std::string no_end(32, 'o');
   const std::pair<const char*, Request> cases[] = {
+      {"operation 0", request_of(session::RequestOp{0}, 0)},
+      {"operation of all ones", request_of(session::RequestOp{65535}, 0)},
+      {"stat with flags", with_flags(request_of(kStat, 0, id_), 0x100)},
       {"cancel with flags", with_flags(cancel_request(0), 1)},
       {"tag", request_of(kStat, 16, id_)},
       {"tag of all ones", request_of(kStat, UINT32_MAX, id_)},
@@ -69,23 +72,11 @@ TEST_F(HostileClient, is_ended_for_each_kind_of_nonsense) {
   }
 }
 
-TEST_F(HostileClient, is_told_that_a_request_of_a_later_release_is_unsupported_and_goes_on) {
-  RawClient later(objd_.socket());
-  EXPECT_EQ(later.welcome().features, session::kDaemonFeatures);
-  for (const Request& request :
-       {request_of(session::RequestOp{0}, 0), request_of(session::RequestOp{65535}, 0),
-        with_flags(request_of(kStat, 0, id_), 0x100)}) {
-    EXPECT_EQ(later.ask(request), Outcome::kUnsupported);
-  }
+TEST_F(HostileClient, is_ended_for_an_unknown_query) {
+  RawClient hostile(objd_.socket());
   const session::StatusQuery query{session::kStatusMagic, session::StatusTopic{999}, {}};
-  ASSERT_TRUE(send_with_fds(later.socket(), std::as_bytes(std::span(&query, 1)), {}));
-  session::StatusReply reply{};
-  const auto packet =
-      receive_packet(later.socket(), &reply, sizeof reply, monotonic_ns() + 10'000'000'000);
-  ASSERT_TRUE(packet.has_value());
-  EXPECT_EQ(reply.error, uint32_t{ENOTSUP});
-  EXPECT_EQ(later.ask(request_of(kStat, 0, id_)), Outcome::kNotFound);
-  EXPECT_EQ(breaches(), 0u);
+  ASSERT_TRUE(send_with_fds(hostile.socket(), std::as_bytes(std::span(&query, 1)), {}));
+  expect_ended_for_breach(hostile, 0);
 }
 
 TEST_F(HostileClient, is_ended_when_it_uses_a_tag_twice) {

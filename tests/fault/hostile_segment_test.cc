@@ -145,8 +145,10 @@ TEST_F(HostileSegment, with_arbitrary_touches_changes_only_who_is_evicted) {
   RawClient hostile(objd_.socket());
   std::mt19937_64 random(test_seed());
   for (int round = 0; round < 10; round++) {
+    for (session::TouchRing& ring : hostile.touch_rings()) {
+      for (auto& entry : ring.slot_plus_1) entry.store(static_cast<uint32_t>(random()));
+    }
     for (session::TouchLane& lane : hostile.touch_lanes()) {
-      for (auto& entry : lane.slot_plus_1) entry.store(static_cast<uint32_t>(random()));
       lane.written.store(static_cast<uint32_t>(random()));
     }
     churn();

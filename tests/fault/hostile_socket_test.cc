@@ -77,10 +77,24 @@ TEST_F(HostileSocket, hello_that_is_none_is_refused) {
   EXPECT_EQ(answer_to({}), std::nullopt);
 }
 
-TEST_F(HostileSocket, hello_of_another_version_or_with_impossible_wishes_is_refused) {
-  Hello hello = RawClient::hello({});
-  hello.version = session::kProtocolVersion + 1;
-  expect_refusal(hello, WelcomeStatus::kVersion);
+// Every release reads these bytes of a refusal, so they never change.
+TEST_F(HostileSocket, hello_of_another_protocol_and_any_size_is_told_both_releases) {
+  for (const auto& [start, release] : {std::pair{std::string("OBJH\x03\x00", 6), "0.5 or older"},
+                                       {std::string("OBJH\x10\x27", 6), "1.0"}}) {
+    for (const size_t size : {6U, 48U, 300U}) {
+      const std::string hello = start + std::string(size - start.size(), '\0');
+      const session::Welcome welcome = answer_to(std::as_bytes(std::span(hello))).value();
+      const auto bytes = std::bit_cast<std::array<char, 256>>(welcome);
+      EXPECT_EQ(std::string(bytes.data(), 8), start + std::string("\x04\x00", 2));
+      EXPECT_EQ(&bytes[56],
+                "this libobj has the protocol of release " + std::string(release) +
+                    ", and objd that of " + release_of(kProtocol) +
+                    "; stop the cluster, and upgrade its daemons, libraries and wheels together");
+    }
+  }
+}
+
+TEST_F(HostileSocket, hello_with_impossible_wishes_is_refused) {
   for (const uint32_t requests_max : {1u, 3u, 8u, 24u, 1u << 17, 1u << 31, UINT32_MAX}) {
     expect_refusal(RawClient::hello({.requests_max = requests_max}), WelcomeStatus::kLimit);
   }

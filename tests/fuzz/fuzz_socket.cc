@@ -104,7 +104,7 @@ void send_packet(FuzzInput& input, const UniqueFd& socket, Daemon& daemon) {
     case 0: {
       auto hello = input.take<session::Hello>();
       hello.magic = session::kHelloMagic;
-      hello.version = session::kProtocolVersion;
+      hello.version = kProtocol;
       if (input.below(2) == 0) hello.pins_max = hello.requests_max = 0;
       return send(&hello, sizeof hello);
     }

@@ -33,7 +33,7 @@ Segment make_segment(size_t size_bytes) {
 // A header that is right but for what the input makes wrong.
 void fill_in(ControlHeader& header, FuzzInput& input) {
   header.magic = input.below(16) == 0 ? input.take<uint64_t>() : kControlMagic;
-  header.version = input.below(16) == 0 ? input.take<uint32_t>() : kControlVersion;
+  header.version = input.below(16) == 0 ? input.take<uint32_t>() : kProtocol;
   header.bucket_count = static_cast<uint32_t>(input.pick({1, 2, 4, 8, 0, 3, 1u << 31, UINT32_MAX}));
   header.slot_count = static_cast<uint32_t>(input.pick({0, 1, 4, 7, UINT32_MAX}));
   header.heads_offset = input.pick({4096, 0, 4092, 4097, UINT64_MAX, UINT64_MAX - 3});

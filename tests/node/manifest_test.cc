@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/node/manifest_test.cc -- the manifest of a restart: its bytes, its growth, and its damage.
+// tests/node/manifest_test.cc -- the manifest of a restart: its bytes, and its damage.
+// If a golden test fails, the bytes have changed: raise kProtocol (base/protocol.hh).
 #include "node/restart/manifest.hh"
 
 #include <gtest/gtest.h>
@@ -80,6 +81,15 @@ TEST(Manifest, is_refused_after_any_change_or_cut) {
       bytes[i] ^= bit;
     }
   }
+}
+
+TEST(Manifest, of_another_protocol_is_refused_with_both_releases_and_the_remedy) {
+  const std::string start("OBJDMANI\x01\0\0\0\0\0\0\0", 16);
+  const auto reader = manifest::Reader::open(std::as_bytes(std::span(start)));
+  ASSERT_FALSE(reader.has_value());
+  EXPECT_TRUE(reader.error().contains("release 0.5 or older, and the new one that of " +
+                                      release_of(kProtocol) + "; stop the cluster"))
+      << reader.error();
 }
 
 TEST(Manifest, golden_object) {

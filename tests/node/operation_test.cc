@@ -42,11 +42,6 @@ std::string breach(const Request& request) {
   return operation ? "" : operation.error().where;
 }
 
-bool is_unsupported(const Request& request) {
-  const auto operation = decode(request, kLayout);
-  return operation && std::holds_alternative<op::Unsupported>(*operation);
-}
-
 TEST(Decode, reads_every_field_of_a_create) {
   Request request = request_of(RequestOp::kCreate);
   request.create.data_bytes = UINT64_MAX;  // its size is for the store to judge
@@ -120,7 +115,7 @@ TEST(Decode, refuses_tags_cells_and_flags_out_of_range) {
   request.flags = session::kMore;
   EXPECT_EQ(breach(request), "");
   request.flags = 2;
-  EXPECT_TRUE(is_unsupported(request));
+  EXPECT_EQ(breach(request), "flags");
 }
 
 TEST(Decode, lets_only_calls_of_many_objects_say_that_more_follow) {
@@ -130,9 +125,7 @@ TEST(Decode, lets_only_calls_of_many_objects_say_that_more_follow) {
     request.flags = session::kMore;
     const bool may = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
     if (may) request.get.pin_cell = 0;
-    const bool is_cancel = request.op == RequestOp::kCancel;
-    EXPECT_EQ(breach(request), is_cancel ? "flags" : "") << op;
-    EXPECT_EQ(is_unsupported(request), !may && !is_cancel) << op;
+    EXPECT_EQ(breach(request), may ? "" : "flags") << op;
   }
 }
 
@@ -158,11 +151,9 @@ TEST(Decode, lets_only_a_single_get_or_wait_ask_for_a_newer_version) {
     Request request = request_of(RequestOp{op});
     request.flags = session::kNewer;
     const bool may = request.op == RequestOp::kGet || request.op == RequestOp::kWait;
-    const bool is_cancel = request.op == RequestOp::kCancel;
-    EXPECT_EQ(breach(request), is_cancel ? "flags" : "") << op;
-    EXPECT_EQ(is_unsupported(request), !may && !is_cancel) << op;
+    EXPECT_EQ(breach(request), may ? "" : "flags") << op;
     request.flags = session::kNewer | session::kMore;
-    EXPECT_EQ(is_unsupported(request), !is_cancel) << op;
+    EXPECT_EQ(breach(request), "flags") << op;
   }
 }
 
@@ -194,9 +185,9 @@ TEST(Decode, wants_an_owner_of_1_to_31_bytes_and_a_nul) {
   EXPECT_EQ(std::get<op::Pin>(*operation).timeout_ms, 77);
 }
 
-TEST(Decode, calls_operations_that_it_does_not_know_unsupported) {
+TEST(Decode, refuses_operations_that_it_does_not_know) {
   for (const uint32_t op : {0u, 19u, 255u, 65535u}) {
-    EXPECT_TRUE(is_unsupported(request_of(static_cast<RequestOp>(op)))) << op;
+    EXPECT_EQ(breach(request_of(static_cast<RequestOp>(op))), "op") << op;
   }
 }
 

@@ -180,9 +180,10 @@ TEST(LargeSession, full_of_nonsense_shows_only_the_pins_that_name_a_slot) {
 
 TEST_F(SessionTest, reads_each_touch_once_and_the_latest_of_an_overrun) {
   auto& lane = at<session::TouchLane>(kLayout.touches_offset)[2];
+  auto& ring = at<session::TouchRing>(kLayout.touch_rings_offset)[2];
   const auto touch = [&](uint32_t slot) {
     const uint32_t n = lane.written.load();
-    lane.slot_plus_1[n % session::kTouchesPerLane].store(slot + 1);
+    ring.slot_plus_1[n % session::kTouchesPerRing].store(slot + 1);
     lane.written.store(n + 1);
   };
   touch(40);
@@ -215,16 +216,15 @@ TEST_F(SessionTest, counts_hits_across_a_wrap_and_not_for_a_step_back) {
   EXPECT_EQ(gets_at(9, 4), (uint64_t{1} << 32) + 5);
 }
 
-TEST(Session, takes_the_latest_touches_of_a_long_ring_as_far_as_it_may) {
+TEST(Session, takes_the_latest_touches_of_a_ring_as_far_as_it_may) {
   constexpr Layout kUsesLayout = Layout::of(16, 64);
-  Session session =
-      Session::create(7, Peer{1, 2, false, "test", session::kFeatureUses}, kUsesLayout).value();
+  Session session = Session::create(7, Peer{1, 2, false, "test"}, kUsesLayout).value();
   const Mapping client = Mapping::map(session.segment_file().get(), kUsesLayout.segment_bytes,
                                       Mapping::Access::kReadWrite, 4096)
                              .value();
   auto& lane = *reinterpret_cast<session::TouchLane*>(&client.bytes()[kUsesLayout.touches_offset]);
   auto& ring =
-      *reinterpret_cast<session::LongTouchRing*>(&client.bytes()[kUsesLayout.long_touches_offset]);
+      *reinterpret_cast<session::TouchRing*>(&client.bytes()[kUsesLayout.touch_rings_offset]);
   for (uint32_t slot = 0; slot < 5000; slot++) ring.slot_plus_1[slot].store(slot + 1);
   lane.written.store(2000);
   std::vector<uint32_t> slots;

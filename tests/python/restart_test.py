@@ -178,6 +178,20 @@ def test_a_bad_program_or_configuration_is_refused(start, script, changes, words
         assert store.get("a") == 1
 
 
+def test_a_program_of_another_protocol_is_refused(start):
+    daemon = start()
+    sample = daemon.folder / "manifest"
+    sample.write_bytes(b"OBJDMANI" + (10_000).to_bytes(8, "little"))
+    with objd.connect(daemon.socket) as store:
+        store.put("a", 1)
+        install(daemon, f"exec < {sample}")
+        refused = daemon.call("restart")
+        assert refused.returncode != 0
+        assert re.search(r"release 1\.0, and the new one that of .*; stop the cluster",
+                         refused.stderr)
+        assert store.get("a") == 1
+
+
 def test_a_put_that_cannot_end_refuses_the_restart(cluster):
     daemon = cluster.add()
     with objd.connect(daemon.socket) as store:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/released_state_test.cc -- a node reads the files of tests/node/release_0_3/.
+// tests/sim/released_state_test.cc -- a node reads the journal of tests/node/release_0_3/.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -7,9 +7,7 @@
 #include <iterator>
 #include <span>
 #include <string>
-#include <vector>
 
-#include "node/restart/manifest.hh"
 #include "spill/journal/journal_file.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -32,21 +30,6 @@ TEST(Release03, a_journal_names_its_store_and_no_drain) {
   WholeNode& node = cluster.start_node(1, {.journal_disk = &disk});
   EXPECT_EQ(node.objects.directory.mark().store, 0xa6b8531f9f485c29U);
   EXPECT_FALSE(node.parts().is_draining());
-}
-
-TEST(Release03, a_manifest_has_its_files_and_objects) {
-  const std::string bytes = released("manifest");
-  const manifest::Reader reader = manifest::Reader::open(std::as_bytes(std::span(bytes))).value();
-  const manifest::Daemon daemon = reader.all<manifest::Daemon>().at(0);
-  EXPECT_EQ(daemon.arena.size_bytes, 4U << 20);
-  EXPECT_EQ(daemon.fallback.size_bytes, 2U << 20);
-  EXPECT_EQ(daemon.store.slots_used, 1U);
-  std::vector<std::string> names;
-  EXPECT_TRUE(reader.read_objects([&](const SavedObject& object) {
-    names.push_back(object.attributes->name);
-    return object.is_kept;
-  }));
-  EXPECT_EQ(names, std::vector<std::string>{"model"});
 }
 
 }  // namespace

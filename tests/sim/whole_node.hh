@@ -204,8 +204,8 @@ class WholeNode {
   uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
     has_request_ = true;
-    service.handle({session, false, staging_, &range_lanes, client_features, client_access}, tag,
-                   operation, now_ns_);
+    service.handle({session, false, staging_, &range_lanes, client_access}, tag, operation,
+                   now_ns_);
     return tag;
   }
   // Null: not yet.
@@ -361,7 +361,6 @@ class WholeNode {
   RangeService& ranges = core_.ranges();
   BufferTable& buffers = core_.buffers();
   SharedLanes range_lanes;  // of the session that asks; null until a test makes them
-  uint16_t client_features = session::kFeatures;
   Access client_access;
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it

@@ -712,7 +712,7 @@ TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
   EXPECT_EQ(status_of({1, 0, 10}, 20'000, false), OBJ_ENOTFOUND);
 }
 
-TEST_F(Ranges, a_client_of_the_first_release_hears_of_a_silent_holder_in_its_own_terms) {
+TEST_F(Ranges, a_client_hears_that_the_last_holder_is_silent) {
   start(kReader);
   start(kHolder);
   put(kHolder, 1, 1000);
@@ -721,12 +721,8 @@ TEST_F(Ranges, a_client_of_the_first_release_hears_of_a_silent_holder_in_its_own
   holder().freeze(true);
   cluster.run_ms(1300);
   for (const uint32_t id : {1U, 2U}) {
-    reader().client_features = session::kFeatures;
     await(reader(), ask(id, 10, 300));
     EXPECT_EQ(verdict(), RangeVerdict::kSilent);
-    reader().client_features = 0;
-    await(reader(), ask(id, 10, 300));
-    EXPECT_EQ(verdict(), RangeVerdict::kMissing);
   }
 }
 

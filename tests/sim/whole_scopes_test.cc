@@ -144,7 +144,7 @@ class World {
                                     cluster.now_ns() + wait_ms * 1'000'000,
                                     [&](auto it) { told = it; });
     EXPECT_TRUE(cluster.run_until([&] { return told.has_value(); }));
-    return told.value_or(session::ScopeLife::kUnsupported);
+    return told.value();
   }
 
   FakeTierDisk* shared_disk = nullptr;

@@ -87,6 +87,7 @@ TEST(HintTable, a_reader_never_misses_a_floor_that_is_being_displaced) {
 }
 
 // Released clients find an entry and a floor in these places.
+// Clients read these bytes: if they change, raise kProtocol (base/protocol.hh).
 TEST(HintTable, has_its_golden_layout) {
   Shared table(4096);
   table.daemon.set_holder(HintKey(ObjectId{}), 7);

@@ -373,7 +373,7 @@ struct obj_range {
  * still waits for a node that has announced a restart. */
 #define OBJ_RANGE_MISS_FAST 16u
 /* The ranges lie in their objects' metadata, whose size object_bytes then is. They are never read
- * directly. An objd before release 0.4 makes those that need it OBJ_EREFUSED. */
+ * directly. */
 #define OBJ_RANGE_METADATA 32u
 
 struct obj_ticket;
@@ -424,8 +424,7 @@ uint64_t obj_range_bytes(const struct obj_range *range);
  * buffer. Two such ranges of one call that overlap are OBJ_EINVAL. The call outlasts its timeout,
  * obj_cancel() and obj_close() until objd has ended its reads, so that nothing is written later.
  * Registering is slow, so keep a few large buffers. A forked child shares the memory.
- * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max; OBJ_EREFUSED if objd is of
- * release 0.1.
+ * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max.
  */
 int obj_alloc(struct obj_client *client, uint64_t size_bytes, void **memory);
 
@@ -604,7 +603,7 @@ int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, siz
 
 /* For caches: an object is OBJ_ENOTFOUND at once, where OBJ_RANGE_MISS_FAST would say so. */
 #define OBJ_LOOKUP_MISS_FAST 1u
-/* For checks: it puts off no eviction, and contacts no holder. An objd before 0.5 ignores it. */
+/* For checks: it puts off no eviction, and contacts no holder. */
 #define OBJ_LOOKUP_NO_USE 2u
 
 /* obj_lookup() with OBJ_LOOKUP_ flags, or 0. With `versions`, obj_lookup_versions(). */
@@ -636,7 +635,7 @@ int obj_get_with_async(struct obj_client *client, const struct obj_id *id, int32
 
 /*
  * obj_get_versioned() -- obj_get_with(), and the version of exactly these bytes, also if the object
- * is replaced meanwhile. It always asks objd: OBJ_EREFUSED if that is older than release 0.3.
+ * is replaced meanwhile. It always asks objd.
  */
 int obj_get_versioned(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
 		      uint32_t flags, struct obj_view *view, uint64_t *version);
@@ -654,8 +653,7 @@ int obj_view_version_async(struct obj_client *client, const struct obj_view *vie
  *
  * It may skip versions, and never misses the last. A delete leaves it waiting for the next put.
  * While it waits, it holds no memory and sends no message. A timeout of 0 asks only this node.
- * OBJ_ETIMEOUT: no such version came. OBJ_EREFUSED: objd is older than release 0.4. The other
- * errors are those of obj_get(), such as OBJ_ELOST.
+ * OBJ_ETIMEOUT: no such version came. The other errors are those of obj_get(), such as OBJ_ELOST.
  */
 int obj_get_newer(struct obj_client *client, const struct obj_id *id, uint64_t after,
 		  int32_t timeout_ms, struct obj_view *view, uint64_t *version);
@@ -879,7 +877,7 @@ struct obj_step {
  *
  * A run is over when its writers are gone, and the next run shows none of its steps. Until then:
  * OBJ_EEXISTS if the rank is taken or the run has all its readers, and OBJ_EINVAL if it has other
- * options. OBJ_EREFUSED: objd is older than release 0.4. Close a stream before its client.
+ * options. Close a stream before its client.
  *
  * A process that has ended a rank, and opens it again with the same options, waits until the other
  * ranks have left that run. A reader that finds all places taken takes that of a reader that is
@@ -1101,7 +1099,7 @@ int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t fl
  * put so that it could have gone too. That node is away, or has crashed. */
 #define OBJ_GAP_AWAY 8u
 #define OBJ_GAP_CRASH 16u
-#define OBJ_GAP_OLD 32u      /* objd or the directory is older than release 0.5, and tells nothing */
+#define OBJ_GAP_OLD 32u      /* never set */
 
 /* Why the pages up to this cursor are incomplete: OBJ_GAP_ bits, or 0. It also takes the cursor of
  * obj_delete_prefix(). */
@@ -1282,7 +1280,7 @@ int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_tic
 
 /*
  * obj_put_many_async() and obj_seal_async(), which also give the version of each put that succeeds.
- * It is 0 if the object was deleted meanwhile, or if objd is older than release 0.5.
+ * It is 0 if the object was deleted meanwhile.
  */
 int obj_put_many_versions_async(struct obj_client *client, const struct obj_put_entry *entries,
 				size_t count, int32_t timeout_ms, int *statuses, uint64_t *versions,

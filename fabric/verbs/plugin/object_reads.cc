@@ -53,7 +53,7 @@ ObjectReads::ObjectReads(const Parts& parts, ClientAnswer holder)
 
 bool ObjectReads::is_sound() const {
   const MemoryLayout& table = holder_.memory.table;
-  return header_word<uint32_t>(holder_, offsetof(ControlHeader, version)) == kControlVersion &&
+  return header_word<uint32_t>(holder_, offsetof(ControlHeader, version)) == kProtocol &&
          std::has_single_bit(bucket_count_) &&
          table.holds(heads_offset_, uint64_t{bucket_count_} * sizeof(uint32_t)) &&
          table.holds(slots_offset_, uint64_t{slot_count_} * kSlotBytes) &&

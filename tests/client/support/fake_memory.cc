@@ -30,7 +30,7 @@ FakeTable::FakeTable(const FakeSizes& sizes)
     : file_(control_bytes(sizes)), lifeline_(header().lifeline.take()) {
   ControlHeader& head = header();
   head.magic = kControlMagic;
-  head.version = kControlVersion;
+  head.version = kProtocol;
   head.slot_count = sizes.slots;
   head.bucket_count = std::bit_ceil(sizes.slots);
   head.heads_offset = kControlHeaderBytes;
@@ -91,9 +91,8 @@ uint32_t FakeSegment::pins_held() const {
 session::Welcome make_welcome(const FakeSizes& sizes, const FakeTable& table) {
   session::Welcome welcome{};
   welcome.magic = session::kHelloMagic;
-  welcome.version = session::kProtocolVersion;
+  welcome.version = kProtocol;
   welcome.status = session::WelcomeStatus::kAccepted;
-  welcome.features = session::kFeatures;
   welcome.session_id = 1;
   welcome.pins_max = sizes.pins_max;
   welcome.requests_max = sizes.requests_max;

@@ -55,7 +55,7 @@ Mapping map(const UniqueFd& file, uint64_t size_bytes, Mapping::Access access) {
 Hello RawClient::hello(const Options& options) {
   Hello hello{};
   hello.magic = session::kHelloMagic;
-  hello.version = session::kProtocolVersion;
+  hello.version = kProtocol;
   hello.flags = options.read_only ? session::kHelloReadOnly : uint16_t{0};
   hello.pins_max = options.pins_max;
   hello.requests_max = options.requests_max;

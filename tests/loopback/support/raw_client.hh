@@ -57,6 +57,9 @@ class RawClient {
   std::span<session::TouchLane> touch_lanes() const {
     return {at<session::TouchLane>(layout_.touches_offset), session::kTouchLanes};
   }
+  std::span<session::TouchRing> touch_rings() const {
+    return {at<session::TouchRing>(layout_.touch_rings_offset), session::kTouchLanes};
+  }
   TableView table() const;
 
   // Writes requests and shows them, and wakes the daemon.

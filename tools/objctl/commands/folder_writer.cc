@@ -171,12 +171,7 @@ Outcome<void> FolderWriter::put_alone(const PutOptions& options, const std::stri
 }
 
 void FolderWriter::note(const StoredFile& old, StoredFile file) {
-  if (file.version == 0) {  // objd is too old to tell it
-    const auto versions = files().versions_of({&file, 1});
-    written_.is_unknown = written_.is_unknown || !versions;
-    if (!versions || versions->front() == 0) return;
-    file.version = versions->front();
-  }
+  if (file.version == 0) return;  // it was deleted meanwhile
   if (old.is_gone()) written_.revived.push_back(old);
   (old.exists() ? written_.replaced : written_.added).push_back(std::move(file));
 }

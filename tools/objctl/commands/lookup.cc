@@ -46,11 +46,8 @@ Outcome<int> run_lookup(const Objects& objects, const GlobalOptions& global) {
   std::vector<obj_presence> found(ids.size());
   std::vector<uint64_t> versions(ids.size());
   const int32_t timeout_ms = global.timeout_ms.value_or(kLookupTimeoutMs);
-  int status = obj_lookup_versions(session.get(), ids.data(), ids.size(), timeout_ms, found.data(),
-                                   versions.data());
-  if (status == OBJ_EREFUSED) {  // this objd knows no versions
-    status = obj_lookup(session.get(), ids.data(), ids.size(), timeout_ms, found.data());
-  }
+  const int status = obj_lookup_versions(session.get(), ids.data(), ids.size(), timeout_ms,
+                                         found.data(), versions.data());
   bool are_all_present = true;
   for (size_t i = 0; i < ids.size(); i++) {
     are_all_present = are_all_present && found[i].status == OBJ_OK;

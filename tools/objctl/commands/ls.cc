@@ -54,7 +54,7 @@ class Lister {
     drop_repeated(found_);
     sort_listing(found_, order);
     OBJ_DO(show());
-    const uint32_t gaps = obj_list_gaps(&cursor) & ~OBJ_GAP_OLD;
+    const uint32_t gaps = obj_list_gaps(&cursor);
     if (gaps != 0)
       warn("ls", std::string("the list may be incomplete: ") + obj_gap_text(gaps), global_);
     return {};

@@ -46,7 +46,7 @@ class ObjectWriter {
   // REQUIRES: the options have an object, and no earlier put has failed.
   Outcome<void> put(const PutOptions& options, uint64_t size_bytes, const std::string& metadata,
                     const Fill& fill, const StoredFile& old);
-  // Of the last put, if it has sealed its object; it may have failed later. An older objd gives 0.
+  // Of the last put, if it has sealed its object; it may have failed later.
   std::optional<uint64_t> version() const { return version_; }
   // A put has failed that may have taken effect.
   bool is_unknown() const { return is_unknown_; }

@@ -130,7 +130,6 @@ Outcome<bool> FolderReader::is_executable(const StoredFile& file) const {
   how.is_cancelled = is_interrupted;
   const int status =
       obj_read_ranges(files_.client(), &range, 1, files_.timeout_ms().value_or(OBJ_FOREVER), &how);
-  if (status == OBJ_EREFUSED) return false;  // objd is older than release 0.4
   if (status != OBJ_OK) return library_failure(status, "get " + file.object.spelling);
   return std::string_view(tag.data(), tag.size()) == kExecutableTag;
 }

@@ -14,21 +14,6 @@ namespace {
 constexpr int64_t kSilentNodeMs = 60'000;  // well above the default node_loss_timeout_s
 constexpr const char* kPartialAdvice = "; --partial takes what is there";
 
-// For a daemon or directory before release 0.5, whose listings do not tell their gaps. The leader's
-// count of missing objects arrives late, so it is valid only if it knew of all dead nodes by then.
-Outcome<bool> may_miss_objects(const Session& session, const std::string& what) {
-  OBJ_TRY(const Json status, status_report(session, 0));
-  const Json& cluster = field(status, "cluster");
-  if (!cluster.is_object()) return false;
-  OBJ_TRY(const Json report, cluster_report(session, OBJ_STATUS_NODES, what));
-  uint64_t alive = 0;
-  for (const Json& node : field(report, "nodes")) {
-    if (field(node, "status") == "alive") alive++;
-  }
-  return alive < as_count(field(cluster, "leader_figures", "nodes_alive")).value_or(0) ||
-         as_count(field(cluster, "missing_objects")).value_or(0) > 0;
-}
-
 class Searcher {
  public:
   Searcher(const Session& session, const FolderSearch& search, const GlobalOptions& global)
@@ -111,9 +96,6 @@ class Searcher {
   Outcome<void> list() {
     OBJ_TRY(listing_, files_.list(prefix_));
     std::erase_if(listing_.files, [](const auto& each) { return !each.second.exists(); });
-    if ((listing_.gaps & OBJ_GAP_OLD) == 0) return {};
-    OBJ_TRY(const bool may_miss, may_miss_objects(session_, what_));
-    if (may_miss) listing_.gaps |= OBJ_GAP_MISSING;
     return {};
   }
 
@@ -140,7 +122,7 @@ class Searcher {
   }
 
   [[nodiscard]] std::optional<Failure> find_loss() const {
-    uint32_t gaps = listing_.gaps & ~(OBJ_GAP_UNFLUSHED | OBJ_GAP_OLD);
+    uint32_t gaps = listing_.gaps & ~OBJ_GAP_UNFLUSHED;
     for (const auto& [name, file] : listing_.files) {
       if (file.state == OBJ_STATE_MISSING) gaps |= OBJ_GAP_MISSING;
       if (file.state != OBJ_STATE_LOST) continue;

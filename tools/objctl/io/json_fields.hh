@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/io/json_fields.hh -- looking into JSON of which nothing is certain, and writing it.
 //
-// objd and objctl may come from different versions: a field that is absent, or of another type, is
+// A field that is absent, or of another type, is
 // left out of the page, never an error.
 #pragma once
 

@@ -72,14 +72,14 @@ Outcome<StoredFile> StoredFiles::find(const ObjectName& object) const {
   return file_of(item.entry.name[0] == '\0' ? object : object_named(item.entry.name), item);
 }
 
-Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, uint32_t flags,
-                                        const TakeItem& take) const {
+Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, const TakeItem& take) const {
   std::vector<obj_item> items(kFilesPerPage);
   obj_cursor cursor = {};
   while (cursor.done == 0) {
     size_t count = 0;
-    const int status = obj_list_items(client_, prefix.c_str(), nullptr, OBJ_CLUSTER | flags,
-                                      &cursor, items.data(), items.size(), &count);
+    const int status =
+        obj_list_items(client_, prefix.c_str(), nullptr, OBJ_CLUSTER | OBJ_LIST_WITH_MISSING,
+                       &cursor, items.data(), items.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "list name:" + prefix);
     for (const obj_item& item : std::span(items).first(count)) {
       const std::string_view name = item.entry.name;
@@ -89,12 +89,6 @@ Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, uint32_t flag
     }
   }
   return obj_list_gaps(&cursor);
-}
-
-Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, const TakeItem& take) const {
-  OBJ_TRY(const uint32_t gaps, for_each(prefix, OBJ_LIST_WITH_MISSING, take));
-  if ((gaps & OBJ_GAP_OLD) == 0) return gaps;
-  return for_each(prefix, OBJ_LIST_LOST, take) ? gaps : gaps | OBJ_GAP_UNKNOWN;
 }
 
 Outcome<FolderListing> StoredFiles::list(const std::string& prefix) const {
@@ -112,8 +106,7 @@ Outcome<FolderListing> StoredFiles::list(const std::string& prefix) const {
 bool StoredFiles::has_any(const std::string& prefix) const {
   bool is_found = false;
   const auto note = [&](const obj_item& /*item*/) { return !(is_found = true); };
-  return prefix.size() <= OBJ_NAME_BYTES_MAX && for_each(prefix, OBJ_LIST_WITH_MISSING, note) &&
-         is_found;
+  return prefix.size() <= OBJ_NAME_BYTES_MAX && for_each(prefix, note) && is_found;
 }
 
 Outcome<StoredFile> StoredFiles::file_of(const ObjectName& object, const obj_item& item) const {

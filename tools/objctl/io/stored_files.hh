@@ -109,7 +109,6 @@ class StoredFiles {
   std::optional<int32_t> timeout_ms() const { return timeout_ms_; }
 
  private:
-  Outcome<uint32_t> for_each(const std::string& prefix, uint32_t flags, const TakeItem& take) const;
   Outcome<void> unlink_plain(std::span<const StoredFile> files) const;
   Outcome<void> with_intent(const StoredFile& file,
                             const std::function<Outcome<void>()>& change) const;
