@@ -87,15 +87,7 @@ Outcome<int> run_metrics(const MetricsOptions& options, const GlobalOptions& glo
 Outcome<Scrape> read_metrics(const MetricsOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJ_TRY(const Json status, status_report(session, 0));
-  Json nodes;
-  // A list of all nodes for each scrape would cost the directory the square of their number. Only a
-  // leader of release 0.2 sends no counts. Without any, the answer could take seconds.
-  const Json& cluster = field(status, "cluster");
-  if (as_flag(field(cluster, "directory_connected")).value_or(false) &&
-      field(cluster, "leader_figures").is_null()) {
-    nodes = cluster_report(session, OBJ_STATUS_NODES, "metrics").value_or(Json());
-  }
-  return Scrape{status, metrics_page(status, nodes, options.omits_holders)};
+  return Scrape{status, metrics_page(status, options.omits_holders)};
 }
 
 void add_status_commands(CommandTable& table) {

@@ -169,16 +169,13 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   add_traffic(page, field(cluster, "traffic"), omits_holders);
 }
 
-// `figures` has the leader's counts. Without those, the list `nodes` is counted.
-void add_nodes(Exposition& page, const Json& figures, const Json& nodes) {
-  if (!figures.is_object() && !nodes.is_array()) return;
-  std::map<std::string, uint64_t> counts = {
+// `figures` has the leader's counts.
+void add_nodes(Exposition& page, const Json& figures) {
+  if (!figures.is_object()) return;
+  const std::map<std::string, uint64_t> counts = {
       {"alive", as_count(field(figures, "nodes_alive")).value_or(0)},
       {"dead", as_count(field(figures, "nodes_dead")).value_or(0)},
       {"unknown", 0}};
-  if (!figures.is_object()) {
-    for (const Json& node : nodes) counts[label_of(field(node, "status"))]++;
-  }
   page.begin("objd_cluster_nodes", "Nodes that the directory knows, by status.");
   for (const auto& [status, count] : counts) page.sample({{"status", status}}, count);
 }
@@ -196,7 +193,7 @@ void add_storage(Exposition& page, const Json& storage) {
 
 }  // namespace
 
-std::string metrics_page(const Json& status, const Json& nodes, bool omits_holders) {
+std::string metrics_page(const Json& status, bool omits_holders) {
   Exposition page;
   add_up(page, true);
   add_one(page, "objd_build_info", "The version of objd.", 1,
@@ -215,7 +212,7 @@ std::string metrics_page(const Json& status, const Json& nodes, bool omits_holde
   add_get_latency(page, status);
   add_sessions(page, field(status, "sessions"));
   add_cluster(page, field(status, "cluster"), omits_holders);
-  add_nodes(page, field(status, "cluster", "leader_figures"), field(nodes, "nodes"));
+  add_nodes(page, field(status, "cluster", "leader_figures"));
   add_storage(page, field(status, "storage"));
   return page.text();
 }

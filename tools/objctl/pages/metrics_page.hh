@@ -10,9 +10,9 @@
 
 namespace objctl {
 
-// `status`: the status report. `nodes`: that of OBJ_STATUS_NODES; null: there is none.
+// `status`: the status report.
 // `omits_holders`: without the metric that has a series for each other node.
-std::string metrics_page(const Json& status, const Json& nodes, bool omits_holders = false);
+std::string metrics_page(const Json& status, bool omits_holders = false);
 
 // Of an objd that does not answer.
 std::string metrics_page_of_silence();
