@@ -387,6 +387,19 @@ TEST_F(Ranges, a_large_record_is_read_whole_once_and_then_piece_by_piece) {
   EXPECT_EQ(holder().tier->reads - before, 1U);
 }
 
+TEST_F(Ranges, wait_for_a_slow_verification) {
+  for (const uint32_t node : {kHolder, kReader}) {
+    store(disks[node], node, 20 * kMiB);
+    start(node, 64 * kKiB, &disks[node]);
+  }
+  // A piece in 50 ms, so that each attempt is told several times that the holder verifies.
+  uint64_t steps = 0;
+  cluster.after_step = [&] {
+    holder().disk_completions_max = reader().disk_completions_max = ++steps % 50 == 0 ? 1 : 0;
+  };
+  for (const uint32_t node : {kHolder, kReader}) expect_read({{node, 5000, 100}});
+}
+
 TEST_F(Ranges, of_a_record_with_block_sums_only_the_blocks_are_read) {
   uint32_t id = 0;
   for (const uint32_t node : {kHolder, kReader}) {
