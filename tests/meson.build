@@ -51,6 +51,10 @@ foreach program : ['objd', 'objctl', 'objdir']
 endforeach
 with_support = {'env': support_env, 'depends': [objd, objdir, objctl]}
 
+# For a test that takes no home of its own from support/home.py, test_main.cc or private_objd.sh.
+add_test_setup('own_home', is_default: true,
+  env: {'XDG_CONFIG_HOME': meson.current_build_dir() / 'home', 'XDG_STATE_HOME': meson.current_build_dir() / 'home'})
+
 folders = ['base', 'meta', 'cards', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback',
            'cluster', 'verbs', 'tools', 'languages', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
 foreach folder : folders

@@ -172,8 +172,9 @@ def directory_server() -> Iterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         address = f"127.0.0.1:{probe.getsockname()[1]}"
     # A daemon under valgrind needs a long lease.
-    with subprocess.Popen(
+    with tempfile.TemporaryDirectory() as state, subprocess.Popen(
             ["objdir", "--config", os.devnull, "--listen", address, "--net-devices", "lo",
+             "--state-directory", state,
              "--lease-ms", "30000", "--rebuild-grace-ms", "100", "--log-level", "error"]) as objdir:
         try:
             yield address

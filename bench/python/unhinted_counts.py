@@ -71,7 +71,8 @@ class CountedCluster(contextlib.ExitStack):
             ["valgrind", "-q", "--tool=callgrind", f"--callgrind-out-file={self._folder}/%p",
              f"--vgdb-prefix={self._folder}/vgdb", "--instr-atstart=no", *command],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env={**os.environ, "UCX_MEM_EVENTS": "n", "UCX_TLS": "tcp"}))
+            env={**os.environ, "UCX_MEM_EVENTS": "n", "UCX_TLS": "tcp",
+                 "XDG_STATE_HOME": str(self._folder)}))
         self.callback(process.kill)
         self._roles[process.pid] = role
         return process

@@ -14,6 +14,7 @@ import re
 import socket
 import statistics
 import subprocess
+import tempfile
 import time
 import warnings
 from collections.abc import Callable, Iterator
@@ -48,7 +49,8 @@ def cluster(nodes: int) -> Iterator[tuple[list[objd.Store], int]]:
         leader = stack.enter_context(subprocess.Popen(
             ["objdir", "--config", os.devnull, "--listen", address, "--net-devices", "lo",
              "--poll-us", "0", "--lease-ms", "5000", "--rebuild-grace-ms", "100",
-             "--log-level", "error"]))
+             "--log-level", "error",
+             "--state-directory", stack.enter_context(tempfile.TemporaryDirectory())]))
         stack.callback(leader.kill)
         stores = [stack.enter_context(objd.start("16M", directory=address, **SETTINGS))
                   for _ in range(nodes)]

@@ -6,6 +6,7 @@ import os
 import re
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -113,12 +114,17 @@ class Objd(System):
                     keys: int = 0) -> list[str]:
         """Returns their sockets, once all have joined a new directory."""
         common = [f"--config={os.devnull}", "--net-devices=lo", "--log-level=error"]
-        self._start_server("objdir", *common, f"--listen={_DIRECTORY}", "--lease-ms=60000",
-                           "--rebuild-grace-ms=100")
+
+        def new_state() -> str:
+            return "--state-directory=" + tempfile.mkdtemp(dir=os.getcwd())
+
+        self._start_server("objdir", *common, new_state(), f"--listen={_DIRECTORY}",
+                           "--lease-ms=60000", "--rebuild-grace-ms=100")
         sockets = [os.path.abspath(f"{node}.sock") for node in range(nodes)]
         for path in sockets:
             self._start_server(
-                "objd", *common, f"--socket={path}", f"--object-store-memory={memory_mib}M",
+                "objd", *common, new_state(), f"--socket={path}",
+                f"--object-store-memory={memory_mib}M",
                 f"--objects-max={65536 + keys}", "--listen=127.0.0.1:0", "--same-host=off",
                 "--transport=ucx", f"--directory={_DIRECTORY}", "--heartbeat-ms=5000", *flags)
         self._await_servers("objd", sockets,

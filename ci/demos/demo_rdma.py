@@ -121,7 +121,8 @@ def started_node(path: pathlib.Path, arena_mib: int, *directory: str) -> Iterato
     note(f"{path.name}$ objd {shlex.join(options)}")
     options += ["--socket", socket, "--object-store-memory", f"{arena_mib}M",
                 "--objects-max", "1024", *LONG_TIMEOUTS]
-    with running(["./objd", *options], log) as process:
+    home = [f"XDG_{kind}_HOME={path.parent.absolute()}/home" for kind in ("CONFIG", "STATE")]
+    with running(["env", *home, "./objd", *options], log) as process:
         is_ready = wait_for("event=ready", log, process)
         address = re.search(r"event=cluster_ready .*directory=(\S+)", log.read_text())
         if not is_ready or address is None:

@@ -4,13 +4,14 @@
 node_sockets=() node_pids=()
 
 # start_objd PROGRAM DIR ARGUMENT...: returns when clients can come in; sets OBJD_SOCKET and objd_pid.
-# The socket and the log (objd.log) are in DIR.
+# The socket, the log (objd.log) and the state are in DIR. The secret is below $objd_home, or else DIR.
 start_objd() {
   local program=$1 dir=$2
   shift 2
   export OBJD_SOCKET=$dir/objd.sock
   : > "$dir/objd.log"  # here, not in the new process: else an earlier daemon's "ready" may be read below
-  "$program" --socket "$OBJD_SOCKET" "$@" > "$dir/objd.log" 2>&1 &  # UCX talks on standard output
+  XDG_CONFIG_HOME=${objd_home:-$dir} XDG_STATE_HOME=$dir/state \
+    "$program" --socket "$OBJD_SOCKET" "$@" > "$dir/objd.log" 2>&1 &  # UCX talks on standard output
   objd_pid=$!
   for _ in $(seq 300); do
     if grep -q 'event=ready' "$dir/objd.log"; then return 0; fi
@@ -35,7 +36,7 @@ stop_objd() {
 # the first one runs the directory. Returns when all are ready; sets node_sockets and node_pids. Node N has
 # its socket and log in DIR/nodeN.
 start_nodes() {
-  local program=$1 dir=$2 count=$3 directory='' node
+  local program=$1 dir=$2 count=$3 directory='' node objd_home=${objd_home:-$2}
   shift 3
   node_sockets=() node_pids=()
   for node in $(seq "$count"); do

@@ -291,7 +291,7 @@ TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
 TEST(ClusterFaults, who_does_not_know_the_secret_stays_outside_and_is_told_why) {
   const TempDir dir;
   write_secret(dir.file("right"), "correct horse battery staple");
-  write_secret(dir.file("wrong"), "12345");
+  write_secret(dir.file("wrong"), "wrong horse battery staple");
   TestCluster cluster(1, {"--secret-file", dir.file("right")});
   ClusterNode& friendly = cluster.add();
   EXPECT_TRUE(wait_until([&] { return friendly.is_connected(); }));

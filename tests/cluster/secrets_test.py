@@ -89,7 +89,7 @@ def test_clients_that_stay_connected_go_on_through_all_rounds(cluster, files):
 
 
 @pytest.mark.parametrize("accepted", [None, "new"])
-def test_no_other_secret_is_accepted_nor_the_empty_one(cluster, files, accepted):
+def test_no_other_secret_is_accepted_nor_the_default_one(cluster, files, accepted):
     holder = cluster.add(**files("old", accepted))
     for proved in None, "third":
         stranger = cluster.add(**files(proved, "old"))

@@ -6,6 +6,7 @@ Only functions import the package objd, because a build with a sanitizer has non
 from support.cases import ClusterCase, new_folder, spawn, start_exporter
 from support.cluster import Cluster, private_nodes
 from support.daemon import OBJCTL, OBJD, OBJDIR, Daemon
+from support.home import SECRET
 from support.network import (
     DEFAULT_TRANSPORT, TRANSPORT, free_address, load_tests, skip_if_alone_over_verbs)
 from support.processes import (
@@ -16,7 +17,8 @@ from support.workloads import content, exchange, load
 
 __all__ = [
     "Background", "Child", "Cluster", "ClusterCase", "DEADLINE", "DEFAULT_TRANSPORT", "Daemon",
-    "MIB", "OBJCTL", "OBJD", "OBJDIR", "TRANSPORT", "churn", "content", "exchange", "free_address",
+    "MIB", "OBJCTL", "OBJD", "OBJDIR", "SECRET", "TRANSPORT", "churn", "content", "exchange",
+    "free_address",
     "is_blocked", "is_in_arena", "is_running", "kill", "load", "load_tests", "new_folder", "objctl",
     "private_mib", "private_nodes", "run_recipe", "script", "skip_if_alone_over_verbs", "spawn",
     "start", "start_exporter", "status", "stop", "stopped", "views", "wait_until",

@@ -17,7 +17,7 @@ SMALL = {"object_store_memory": "16M", "objects_max": 4096, "huge_pages": "off",
 
 
 class Daemon:
-    """Its configuration file, socket, log and storage are in `folder`. Cluster makes and ends it.
+    """Its configuration file, socket, log, state and storage are in `folder`. Cluster makes and ends it.
 
     `settings` go into the file, unless they are None, and `flags` override them. It starts through
     a symbolic link to `installed`, which a test can point at another program. The words of `on`
@@ -59,7 +59,8 @@ class Daemon:
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen(
                 [*self.on, self.program, "--config", self.config, *self.flags, *flags],
-                stdout=log, stderr=log, env={**os.environ, **self.env})
+                stdout=log, stderr=log,
+                env={**os.environ, "XDG_STATE_HOME": str(self.folder / "state"), **self.env})
         if waits:
             self.wait_until_ready()
         return self

@@ -97,7 +97,7 @@ class Loopback(Case):
     def test_names_the_setting_that_keeps_nodes_apart(self):
         node = self.node("--node-id", "7")
         secret = self.enterContext(tempfile.NamedTemporaryFile("w"))
-        print("a secret", file=secret, flush=True)
+        print("the secret of another cluster", file=secret, flush=True)
         self.expect_problem(node, self.node("--secret-file", secret.name).address, "connect",
                             "another secret", "secret_file")
         twin = self.node("--node-id", "7")

@@ -93,9 +93,9 @@ class LateStart(ClusterCase):
     def test_the_status_names_a_wrong_secret(self):
         secret = new_folder(self) / "secret"
         secret.touch(0o600)
-        secret.write_text("one secret")
+        secret.write_text("the secret of one cluster")
         Unit(self, OBJDIR, listen="127.0.0.1:7720", secret_file=secret).says("READY=1")
-        secret.write_text("another secret")
+        secret.write_text("the secret of another")
         node = Unit(self, OBJD, listen="127.0.0.1:0", directory="127.0.0.1:7720",
                     secret_file=secret)
         node.says("READY=1")

@@ -10,6 +10,9 @@ objd=$1
 objctl=$2
 
 folder=$(mktemp -d "${TMPDIR:-/tmp}/objd-tools.XXXXXX")
+export XDG_CONFIG_HOME=$folder XDG_STATE_HOME=$folder/state
+# shellcheck disable=SC2034 # start_objd reads it
+objd_home=$folder
 finish() {
   stop_objd || true
   stop_nodes || true

@@ -23,7 +23,7 @@ class ObjdirProcess {
   const std::string& address() const { return address_; }
   uint16_t port() const { return port_; }
   pid_t pid() const { return pid_; }
-  static constexpr const char* kSecret = "of this test";
+  static constexpr const char* kSecret = "the secret of this test";
 
   // Starts it again on the same port. REQUIRES: it has ended.
   void restart();

@@ -98,6 +98,7 @@ Outcome<std::unique_ptr<DirectoryNode>> DirectoryNode::join(
   const obj::SourceNode self{kNodeBase + static_cast<uint32_t>(::getpid()), obj::monotonic_ns()};
   obj::UcxFabricOptions fabric_options;
   fabric_options.self = self;
+  fabric_options.secret = PrivateCluster::secret();
   auto fabric = obj::UcxFabric::create(fabric_options);
   if (!fabric) return std::unexpected(std::string("UCX: ") + fabric.error().where);
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objbench/harness/private_cluster.hh"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -9,6 +10,8 @@
 #include <optional>
 
 #include "base/clock.hh"
+#include "base/object_id.hh"
+#include "base/os/unique_fd.hh"
 #include "tools/objbench/harness/client.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/harness/machine.hh"
@@ -21,6 +24,17 @@ constexpr uint32_t kClusterPauseUs = 20'000;
 // A node that dies is noticed by its client first, a little before it can be waited for.
 constexpr int kNodeDeathMs = 200;
 
+std::string secret_path(const std::string& directory) { return directory + "/secret"; }
+
+Outcome<void> write_secret(const std::string& path) {
+  const std::string& secret = PrivateCluster::secret();
+  const obj::UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  if (file.get() < 0 || ::write(file.get(), secret.data(), secret.size()) != std::ssize(secret)) {
+    return system_failure("write " + path);
+  }
+  return {};
+}
+
 PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size_t index,
                                     const std::string& directory_address) {
   const std::string any_port = options.address + ":0";
@@ -29,6 +43,7 @@ PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size
                               .memory_bytes = options.memory_bytes,
                               .objects_max = options.objects_max,
                               .arguments = {"--listen", any_port}};
+  node.arguments.insert(node.arguments.end(), {"--secret-file", secret_path(node.directory)});
   // Nodes that have TCP alone stand for nodes of several hosts.
   if (options.transports == "tcp") {
     node.arguments.insert(node.arguments.end(), {"--same-host", "off"});
@@ -95,6 +110,7 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
     std::error_code error;
     std::filesystem::create_directories(node.directory, error);
     if (error) return std::unexpected(node.directory + ": " + error.message());
+    OBJ_DO(write_secret(secret_path(node.directory)));
     std::optional<CpuPlace> place;
     if (options.are_apart) place.emplace(index);
     OBJ_TRY(PrivateDaemon daemon, PrivateDaemon::start(node));
@@ -113,6 +129,11 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
 PrivateCluster::~PrivateCluster() {
   for (PrivateDaemon& node : nodes_) node.begin_stop();
   while (!nodes_.empty()) nodes_.pop_back();
+}
+
+const std::string& PrivateCluster::secret() {
+  static const std::string kSecret = obj::to_hex(obj::random_object_id());
+  return kSecret;
 }
 
 std::vector<std::string> PrivateCluster::sockets() const {

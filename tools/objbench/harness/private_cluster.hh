@@ -38,6 +38,9 @@ class PrivateCluster {
   PrivateCluster& operator=(PrivateCluster&&) = delete;
   ~PrivateCluster();
 
+  // Of all clusters that this process starts.
+  static const std::string& secret();
+
   std::vector<std::string> sockets() const;
   std::vector<pid_t> pids() const;
   // Opens a client on each node.

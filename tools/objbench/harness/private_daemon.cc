@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <string>
@@ -142,6 +143,10 @@ Outcome<PrivateDaemon> PrivateDaemon::start(const Options& options) {
   const obj::UniqueFd output(::open(log.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (output.get() < 0) return system_failure("open " + log);
   ChildProcess::Program program = program_of(options);
+  // A new folder, so that the daemon inherits nothing from an earlier one with this socket.
+  std::string state = std::filesystem::absolute(options.directory) / "state-XXXXXX";
+  if (::mkdtemp(state.data()) == nullptr) return system_failure("mkdtemp " + state);
+  program.arguments.insert(program.arguments.end(), {"--state-directory", state});
   program.environment.push_back(readiness.environment());
   program.output = program.error = output.get();
   OBJ_TRY(ChildProcess process, ChildProcess::execute(program));
