@@ -234,10 +234,14 @@ bool open(Level least, const std::string& path) {
   set_level(least);
   if (path.empty()) return true;
   std::error_code ignored;
-  std::filesystem::create_directories(std::filesystem::path(path).parent_path(), ignored);
+  // Whatever the umask says, only the owner may write them, since the socket may lie there too.
+  std::filesystem::path folder;
+  for (const std::filesystem::path& part : std::filesystem::path(path).parent_path()) {
+    ::mkdir((folder /= part).c_str(), 0755);
+  }
   // A named pipe that is opened for writing alone would wait for its reader.
   const int access = std::filesystem::is_fifo(path, ignored) ? O_RDWR : O_WRONLY;
-  UniqueFd file(::open(path.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC, 0666));
+  UniqueFd file(::open(path.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC, 0600));
   if (file.get() < 0) return false;
   Output::get().set_file(std::move(file));
   return true;
