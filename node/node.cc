@@ -25,7 +25,7 @@
 #include "base/parse.hh"
 #include "fabric/lanes/message_lanes.hh"
 #include "fabric/listening_port.hh"
-#include "node/journal/node_journal.hh"
+#include "node/journal/state_places.hh"
 #include "node/members/node_id_files.hh"
 #include "node/network/direct_grants.hh"
 #include "node/network/numa_host.hh"
@@ -261,7 +261,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   NodeConfig with_id = config;
   std::optional<NodeIdFiles> id_files;
   if (config.cluster.node_id == 0 && !config.cluster.is_alone()) {
-    id_files.emplace(config, machine_id(), std::getenv("STATE_DIRECTORY"), mounts_of(config));
+    id_files.emplace(config, machine_id(), mounts_of(config));
   }
   with_id.cluster.node_id = id_files ? id_files->choose(*node_id) : *node_id;
   node.reset(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
@@ -280,7 +280,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (config.spill.is_wanted()) {
     if (auto started = node->start_storage(); !started) return fail(started.error());
   }
-  // After storage, whose lock is the better explanation where the journal lies in its directory.
+  // After storage, whose lock is the better explanation if both are in use.
   if (!node->journal_.why_refused().empty()) return fail(node->journal_.why_refused());
   if (id_files) id_files->save(with_id.cluster.node_id);
   if (inheritance != nullptr) {
@@ -291,7 +291,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
     if (auto started = node->start_cluster(inheritance); !started) return fail(started.error());
   } else if (node->storage_) {
     node->core_.parts().lone_gap.start(node->journal_, node->core_.store().clock().now(),
-                                       inheritance != nullptr);
+                                       inheritance != nullptr,
+                                       node->spill_ids_.find_losses(node->journal_));
+    node->spill_ids_.save(node->journal_);
   }
   const auto added = node->reactor_.add(node->pump_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -331,8 +333,7 @@ std::expected<void, std::string> Node::open_guest_file(Inheritance* inheritance)
       return value != nullptr ? value : "";
     };
     const std::vector<std::string> directories{variable("TMPDIR"), "/var/tmp", "/tmp",
-                                               config_.state_directory,
-                                               variable("STATE_DIRECTORY")};
+                                               config_.state_directory};
     fallback_ = FallbackFile::create_sparse(
         directories, arena_.bytes().size() + (table_.slot_count() * FileRoom::kGranuleBytes));
     if (inheritance != nullptr) last_without_guest_file_ = inheritance->daemon().last_session;
@@ -373,18 +374,19 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
                            "; lower hints_max");
   }
   const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
-  const NetworkParts network{
-      table_,
-      memory,
-      config_.poll_us,
-      decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
-      mounts_of(config_),
-      &memory_->limit(),
-      inheritance != nullptr};
+  const NetworkParts network{table_,
+                             memory,
+                             config_.poll_us,
+                             state_places(config_, spill_ids_.former_stems(), kDecisionsEnding),
+                             mounts_of(config_),
+                             &memory_->limit(),
+                             inheritance != nullptr};
   auto cluster = Cluster::start(config_.cluster, incarnation_, core_.parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
+  spill_ids_.find_losses(journal_);
+  spill_ids_.save(journal_);
   buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {
     adopt_guests(cluster_->objects().replication.host(), core_.store(), *inheritance);
@@ -443,8 +445,9 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       workers_(std::move(workers)),
       sessions_(table_.header()),
-      journal_(journal_paths(config, std::getenv("STATE_DIRECTORY"), mounts_of(config)), timers_,
-               *workers_, mounts_of(config)),
+      spill_ids_(config, mounts_of(config)),
+      journal_(state_places(config, spill_ids_.former_stems(), kJournalEnding), timers_, *workers_,
+               mounts_of(config)),
       core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
              .table = table_,
              .arena = arena_.bytes(),

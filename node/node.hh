@@ -15,6 +15,7 @@
 #include "base/os/mapping.hh"
 #include "node/base/config.hh"
 #include "node/journal/node_journal.hh"
+#include "node/journal/spill_ids.hh"
 #include "node/process_memory.hh"
 #include "node/restart/restart.hh"
 #include "node/restart/scope_users.hh"
@@ -156,6 +157,7 @@ class Node : private HelloHandler, private LineEvents {
   std::unique_ptr<WorkerPool> workers_;
   SessionSet sessions_;
   TimerQueue timers_;
+  SpillIds spill_ids_;
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;

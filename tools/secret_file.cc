@@ -90,14 +90,13 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   struct stat about{};
   // The advice below would harm a device or a folder. A pipe may bring a secret from a program.
   if (::stat(path.c_str(), &about) == 0 && !S_ISREG(about.st_mode) && !S_ISFIFO(about.st_mode)) {
-    return std::unexpected(
-        "is not a regular file; name the file with the secret, or give an empty value for no "
-        "secret");
+    return std::unexpected("is not a regular file; name the file with the secret");
   }
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0 && errno == ENOENT) return not_made_yet("does not exist", path);
   if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return cannot_be_read(path);
   if ((about.st_mode & S_IROTH) != 0) return not_ours_alone("can be read by everybody", path);
+  if ((about.st_mode & S_IWOTH) != 0) return not_ours_alone("can be changed by everybody", path);
   Result<std::string> content = read_small_file(file.get());
   if (!content && content.error().code == ErrorCode::kSystem) return cannot_be_read(path);
   if (!content) return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
@@ -105,6 +104,9 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   if (trimmed(secret).empty() && S_ISFIFO(about.st_mode))
     return std::unexpected("is an empty pipe");
   if (trimmed(secret).empty()) return not_made_yet("is empty", path);
+  if (secret.size() < kSecretBytesMin && S_ISFIFO(about.st_mode))
+    return std::unexpected("is a pipe that gave less than 16 bytes; use a longer secret");
+  if (secret.size() < kSecretBytesMin) return not_made_yet("is shorter than 16 bytes", path);
   if (secret.size() > kSecretBytesMax) return std::unexpected("is longer than 4096 bytes");
   return secret;
 }
@@ -119,8 +121,9 @@ std::expected<std::string, std::string> read_or_make_secret(const std::string& p
   const std::string folder = std::filesystem::path(path).parent_path();
   if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
   if (const int problem = ::access(path.c_str(), F_OK) == 0 ? 0 : make_secret(path)) {
-    return std::unexpected("cannot be made: " + std::string(std::strerror(problem)) +
-                           "; set XDG_CONFIG_HOME to a folder in which this user can write");
+    return std::unexpected(
+        "cannot be made: " + std::string(std::strerror(problem)) +
+        "; name a secret_file, or set XDG_CONFIG_HOME to a folder in which this user can write");
   }
   // Another user may have made the folder first.
   if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
@@ -129,9 +132,7 @@ std::expected<std::string, std::string> read_or_make_secret(const std::string& p
       (about.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     return not_ours_alone("is open to other users", path);
   }
-  OBJ_TRY(std::string secret, read_secret_file(path));
-  if (secret.size() < kSecretBytesMin) return not_made_yet("is shorter than 16 bytes", path);
-  return secret;
+  return read_secret_file(path);
 }
 
 }  // namespace obj

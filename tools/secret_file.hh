@@ -9,7 +9,7 @@
 namespace obj {
 
 // The file's content without the line end. On failure: a sentence with cause and mend. It must not
-// be empty or blank, nor readable by everybody, nor longer than kSecretBytesMax.
+// be blank or open to everybody, and has from kSecretBytesMin to kSecretBytesMax bytes.
 std::expected<std::string, std::string> read_secret_file(const std::string& path);
 
 // objd/secret in $XDG_CONFIG_HOME. Without that variable it is in /etc for root, and in ~/.config

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/host/file_decision_store.hh"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "base/log.hh"
@@ -63,11 +68,15 @@ void FileDecisionStore::try_to_open() {
 }
 
 std::expected<void, std::string> FileDecisionStore::open() {
-  OBJ_TRY(const std::string path, choose_place());
+  const std::string& path = places_.front();
+  OBJ_TRY(const std::string newest, find_newest());
+  if (newest != path) {
+    if (auto moved = move_from(newest); !moved) return moved;
+  }
   JournalFile file(path, why_away_);
   if (const auto read = file.load(); !read) return std::unexpected(file.describe(read.error()));
-  // A link must never lead to a file that has not been made yet. A failure shows in later writes.
-  if (!file.state().empty() || file.write({})) leave_links_to(path);
+  // It is locked only once it exists. A failure shows in later writes.
+  if (file.state().empty()) std::ignore = file.write({});
   journal_.emplace(std::move(file), timers_, workers_);
   // Only the first load of a table returns anything, so the store then finds no identity.
   if (std::exchange(drops_identity_, false)) journal_->load(JournalTable::kEpoch);
@@ -76,7 +85,7 @@ std::expected<void, std::string> FileDecisionStore::open() {
   return {};
 }
 
-std::expected<std::string, std::string> FileDecisionStore::choose_place() const {
+std::expected<std::string, std::string> FileDecisionStore::find_newest() const {
   namespace fs = std::filesystem;
   std::error_code ignored;
   std::string newest;
@@ -88,6 +97,7 @@ std::expected<std::string, std::string> FileDecisionStore::choose_place() const 
     }
   }
   if (!newest.empty()) return newest;
+  // Releases up to 0.5 stored the file in one spill directory, and links to it in the others.
   for (const std::string& path : places_) {
     const std::string target = fs::read_symlink(path, ignored);
     if (std::ranges::find(places_, target) == places_.end()) continue;
@@ -95,25 +105,48 @@ std::expected<std::string, std::string> FileDecisionStore::choose_place() const 
                            ", which is missing; mount its disk, or if that is lost, take it out of "
                            "spill_directory");
   }
-  for (const std::string& path : places_) {
-    if (!fs::is_directory(fs::absolute(path, ignored).parent_path(), ignored)) continue;
-    if (fs::is_symlink(path, ignored)) fs::remove(path, ignored);
-    return path;
+  const std::string& own = places_.front();
+  if (fs::is_directory(fs::absolute(own, ignored).parent_path(), ignored)) {
+    if (fs::is_symlink(own, ignored)) fs::remove(own, ignored);
+    return own;
   }
   return std::unexpected("the folder of the directory's decisions, " + places_.front() +
                          ", does not exist; mount or create it, or set state_directory");
 }
 
-// The links tell a later start that the file exists, if its own folder is away then.
-void FileDecisionStore::leave_links_to(const std::string& path) const {
+// The new file is whole and durable before it gets its name, and the old one goes last. So after a
+// crash the newest file has all decisions.
+std::expected<void, std::string> FileDecisionStore::move_from(const std::string& path) const {
   namespace fs = std::filesystem;
-  std::error_code ignored;
-  for (const std::string& other : places_) {
-    if (other == path || fs::read_symlink(other, ignored) == path) continue;
-    if (!why_away_(fs::path(other).parent_path()).empty()) continue;
-    if (fs::is_symlink(other, ignored)) fs::remove(other, ignored);
-    fs::create_symlink(path, other, ignored);
+  const std::string& own = places_.front();
+  JournalFile from(path, why_away_);
+  if (const auto read = from.load(); !read) return std::unexpected(from.describe(read.error()));
+  std::error_code error;
+  if (fs::is_symlink(own, error)) fs::remove(own, error);
+  JournalFile outdated(own, why_away_);  // its lock shows that no other directory uses the place
+  if (const auto read = outdated.load(); !read) {
+    return std::unexpected(outdated.describe(read.error()));
   }
+  std::vector<JournalChange> entries;
+  for (const auto& [key, value] : from.state()) entries.push_back({key, value});
+  fs::remove(own + ".moving", error);
+  JournalFile draft(own + ".moving", why_away_);
+  if (const auto written = draft.write(std::move(entries)); !written) {
+    return std::unexpected(draft.describe(written.error()));
+  }
+  fs::rename(draft.path(), own, error);
+  const std::string folder = fs::path(own).parent_path() / ".";
+  const UniqueFd parent(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!error && ::fsync(parent.get()) != 0 && errno != EINVAL) {
+    error.assign(errno, std::generic_category());
+  }
+  if (error) return std::unexpected("cannot move " + path + " to " + own + ": " + error.message());
+  for (const std::string& other : places_) {
+    if (other != own && fs::is_symlink(other, error)) fs::remove(other, error);
+  }
+  fs::remove(path, error);
+  log::info("decisions_moved", {{"from", path}, {"to", own}});
+  return {};
 }
 
 }  // namespace obj

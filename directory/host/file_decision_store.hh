@@ -24,7 +24,7 @@ namespace obj {
 // Lifetime: the workers must outlive it.  Threads: the reactor thread, which it blocks to open.
 class FileDecisionStore : public directory::DecisionStore {
  public:
-  // `places`: the paths at which the file may be. A new one gets the first whose folder exists.
+  // `places`: the file's path, and then others. The newest file among them is moved to the first.
   // REQUIRES: there is at least one.
   FileDecisionStore(std::vector<std::string> places, uint64_t random, Workers& workers,
                     WhyAway why_away = never_away);
@@ -45,8 +45,8 @@ class FileDecisionStore : public directory::DecisionStore {
  private:
   void try_to_open();
   std::expected<void, std::string> open();
-  std::expected<std::string, std::string> choose_place() const;
-  void leave_links_to(const std::string& path) const;
+  std::expected<std::string, std::string> find_newest() const;
+  std::expected<void, std::string> move_from(const std::string& path) const;
 
   const std::vector<std::string> places_;
   uint64_t random_;

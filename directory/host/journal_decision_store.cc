@@ -16,7 +16,7 @@ constexpr uint64_t kDecisionSyncPauseNs = 200'000'000;
 
 static_assert(directory::kDecisionBytesMax <= Journal::kValueBytesMax);
 static_assert(static_cast<size_t>(JournalTable::kDecisions) + directory::kDecisionTables <=
-              kJournalTables);
+              static_cast<size_t>(JournalTable::kSpillIds));
 
 struct StoredEpoch {
   uint64_t store = 0;

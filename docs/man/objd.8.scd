@@ -238,8 +238,15 @@ These events concern the ports; see *secret_file* and *allowed_networks* in *obj
 /var/lib/objd
 	The service's own folder, suitable for *spill_directory*.
 
-objd.journal, objd.decisions
-	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
+~/.config/objd/secret, or for root /etc/objd/secret
+	The default secret, which the first start makes; see *secret_file* in *objd.conf*(5).
+
+~/.local/state/objd
+	The default place of objd.journal, objd.decisions and objd.node, which outlive a restart; see
+	*state_directory* in *objd.conf*(5).
+
+objd.state
+	In a spill directory: its id, and the place of its journal.
 
 objd.mount-_NUMBER_
 	The mount point of a spill directory, see *spill_directory* in *objd.conf*(5).

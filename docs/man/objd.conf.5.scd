@@ -58,7 +58,7 @@ Lists
 
 *socket_mode* = _MODE_
 	The octal mode of the socket file. Users who may write to it may connect. Its group is that of objd.
-	Default: 0660.
+	Default: 0600, and for /run/objd/objd.sock 0660.
 
 *access* = *all* | *owner*
 	With *all*, every client may do everything. With *owner*, only the user who made an object or scope, or an
@@ -241,11 +241,15 @@ Lists
 	lost. Choose more than the longest pause of a live node. *objctl restart* gets 30 s more. Default: 10.
 
 *secret_file* = _PATH_
-	A file whose content is the cluster's shared secret. objd refuses peers that do not know it. Traffic is
-	not encrypted, so *listen* must be on a trusted network. Default: empty, no secret. objd then warns at
-	start and in *objctl doctor*, unless *listen* is a loopback address. Only line ends at the end are
-	removed. objd warns of blanks at either end, and of a secret of fewer than 16 bytes. objd reads the file at its
-	start and at *objctl restart*. If the content has changed since, a reload and *objctl doctor* warn.
+	A file whose content is the cluster's shared secret, of 16 to 4096 bytes without the line ends at its end. objd
+	refuses peers that do not know it. Traffic is not encrypted, so *listen* must be on a trusted network. objd
+	refuses a file that everybody may read or write. It reads the file at its start and at *objctl restart*. If the
+	content has changed since, a reload and *objctl doctor* warn.
+
+	The default, also for an empty value, is _objd/secret_ in $XDG_CONFIG_HOME. Without that variable it is
+	/etc/objd/secret for root, and ~/.config/objd/secret for other users. The first start with *listen* makes this
+	file, with mode 0600. Hosts that share the home thus share the secret; copy the file to any other host before you
+	start objd there. objd refuses the default file if the group or others may read it, or write to it or its folder.
 
 *accepted_secret_file* = _PATH_
 	A file with a second secret, under the same rules. objd proves the one in *secret_file*, and accepts peers that
@@ -255,7 +259,8 @@ Lists
 *node_id* = _NUMBER_
 	The number of this node. It must be unique in the cluster and on shared storage, and the directory
 	refuses a number that a live node has. With 0, a node of a cluster chooses one at its first start and keeps
-	it in _objd.node_ beside its journal, also when its address changes. A copy of that file does not count. A
+	it in _objd.node_, in *state_directory* and in its local spill directories. It lasts when the address changes.
+	A copy of that file does not count. A
 	node with shared storage chooses by its address, so set the number if it gets the former address of
 	another node. A standalone node derives it from /etc/machine-id and *socket*. If /etc/machine-id is empty,
 	as in containers, it needs an explicit number to use shared folders and buckets. Default: 0.
@@ -410,7 +415,8 @@ Lists
 	objd remembers the mount point of each folder's file system. While nothing is mounted there, objd leaves the
 	folder out, and does not start if it has no other. A new disk at that mount point is used at once. To use the
 	folder without a disk of its own, remove the file that the message names. That file is in *state_directory*,
-	in the service's /var/lib/objd, or else beside the socket, where it may not outlast a reboot.
+	or beside the socket if that folder is on the same file system. A start without one of the last run's folders, or
+	with a new disk in its place, counts as one after a crash.
 
 	With storage, objd reserves an additional sixteenth of the arena, at most 256 MiB, for restores. While
 	the folders are full and memory holds only unspilled objects, an object larger than this reserve can
@@ -552,22 +558,25 @@ Lists
 	the rest of them are erased. Default: false.
 
 *state_directory* = _PATH_
-	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a
-	restart, such as the deletes that this node's storage has not confirmed. objd creates it when there is something to
-	store. Each objd needs its own folder, or does not start. If the journal cannot be written, objd logs
-	*journal_failed*, keeps running and tries again every second.
+	A folder for the state that must outlive a restart and a reboot. The journal, _objd.journal_, holds the deletes
+	that this node's storage has not confirmed, and whether the node has crashed. Without *etcd*, the directory that
+	this objd runs keeps its decisions in _objd.decisions_. Each objd needs its own folder, or does not start. If the
+	journal cannot be written, objd logs *journal_failed*, keeps running and tries again every second.
 
-	By default the journal is in the first local folder of *spill_directory*, or else in the first shared one,
-	named after *node_id*. At start, objd passes over folders that are missing, and merges the journals
-	of the others into the newest. With several folders, it keeps a spare journal where it would without any.
-	Without such folders, the systemd service keeps it in /var/lib/objd, and any other objd
-	beside its socket, with _.journal_ appended to the socket's name. If you change these settings, move the
-	file while objd is stopped.
+	A folder that you name must exist, and may be a local spill directory. The default is $STATE_DIRECTORY, which the
+	service sets to /var/lib/objd. Without that variable, objd makes a folder below ~/.local/state/objd, or below
+	$XDG_STATE_HOME/objd, that is named by the host and by *socket*. *objd --print-config* shows it. If objd cannot make
+	it, only a node without *listen* and *spill_directory* starts, and keeps its journal beside its socket. Such a
+	folder is removed after 30 days without use, unless its node has had storage or decisions.
 
-	Without *etcd*, the directory that this objd runs keeps its decisions beside the journal, in a file whose
-	name ends in _.decisions_. Move it together with the journal. Other folders of *spill_directory* get a
-	symbolic link to it. If the file's folder is away at start, the directory logs *decisions_unavailable* and
-	does not lead until the folder is back.
+	The folder must last as long as the node's storage, so in a container name one on a volume. Each folder of
+	*spill_directory* notes where its journal is. If the host's name, *socket* or this key changes, the next start
+	therefore moves the state. If the journal is gone, objd logs *journal_missing*, and the start counts as one after a
+	crash. On a node without such folders, move the files yourself while objd is stopped.
+
+	A start also moves here a journal or decisions that it finds in a spill directory or beside the socket. If the
+	decisions are in a spill directory that is away, the directory logs *decisions_unavailable* and does not lead until
+	that folder is back.
 
 *start_wait_s* = _SECONDS_
 	How long the start waits for what a booting machine may get late: the host name, address and link of *listen* and
@@ -580,8 +589,8 @@ Lists
 	The lowest level that is logged. Default: info.
 
 *log_file* = _PATH_
-	The file to which objd appends its log. SIGHUP reopens it, for log rotation. Default: none; objd logs to
-	standard error.
+	The file to which objd appends its log. A new one gets the mode 0600. SIGHUP reopens it, for log rotation.
+	Default: none; objd logs to standard error.
 
 # EXAMPLES
 

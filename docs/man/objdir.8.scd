@@ -48,9 +48,9 @@ the file, and the file overrides the default.
 	As in *objd.conf*(5). objdir takes one port of the range for UCX's data, and one more if *listen* has port 0.
 
 *--secret-file* _FILE_
-	The file with the secret that the cluster's nodes and directories share. It must not be world-readable. By
-	default there is no secret, and any process that reaches the port is admitted. The secret authenticates
-	peers; it does not encrypt.
+	The file with the secret that the cluster's nodes and directories share. The rules and the default are
+	those of *secret_file* in *objd.conf*(5), so the first start makes ~/.config/objd/secret, or for root
+	/etc/objd/secret. The secret authenticates peers; it does not encrypt.
 
 *--accepted-secret-file* _FILE_
 	A file with a second secret that peers may prove, while the cluster's secret changes; see *objd.conf*(5).
@@ -58,8 +58,9 @@ the file, and the file overrides the default.
 *--state-directory* _FOLDER_
 	An existing folder for the decisions, in the file _objdir.decisions_. objdir does not start if it cannot read
 	the file. It keeps no decisions there if *etcd* is set. The default is $STATE_DIRECTORY, which the service sets to
-	/var/lib/objdir. Without a folder objdir keeps the decisions in memory and warns: a restart then forgets the
-	deletes that absent nodes have missed.
+	/var/lib/objdir. Without that variable, objdir makes a folder below ~/.local/state/objd, or below
+	$XDG_STATE_HOME/objd, that is named by the host and by *listen*. Move the file when either changes. On port 0
+	there is no such default, so objdir keeps the decisions in memory and warns.
 
 *--etcd* _URL_[,_URL_...], *--etcd-prefix* _NAME_
 	The etcd that elects the leader and keeps its decisions, and the beginning of the keys there, as in

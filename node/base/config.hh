@@ -129,7 +129,7 @@ struct FallbackConfig {
 
 struct NodeConfig {
   std::string socket_path;
-  uint32_t socket_mode = 0660;
+  uint32_t socket_mode = 0600;
   AccessPolicy access;
   uint64_t object_store_memory_bytes = 0;  // a multiple of 2 MiB; 0: 30% of usable memory
   uint64_t memory_limit_bytes = 0;         // 0: the control group's, or the machine's memory
@@ -147,7 +147,8 @@ struct NodeConfig {
   ClusterConfig cluster;
   SpillConfig spill;
   FallbackConfig fallback;
-  std::string state_directory;  // for the journal; empty: see journal_path()
+  std::string state_directory;    // for the journal; empty: that lies beside the socket
+  bool is_state_default = false;  // nobody has chosen it, so it follows the host and the socket
 
   std::vector<ShownSetting> shown;  // for people; not read by the node
 };

@@ -26,12 +26,13 @@ struct LoneRecord {
 class LoneGap {
  public:
   // `journal` must outlive this object. `has_memory`: the process has taken over its predecessor's.
-  void start(Journal& journal, Version now, bool has_memory) {
+  // `lacks_storage`: see SpillIds::find_losses().
+  void start(Journal& journal, Version now, bool has_memory, bool lacks_storage) {
     journal_ = &journal;
     for (const JournalEntry& entry : journal.load(JournalTable::kAlone)) {
       record_ = decode_record<LoneRecord>(entry.value).value_or(LoneRecord());
     }
-    if (record_.is_running && !has_memory) record_.since = now;
+    if ((record_.is_running && !has_memory) || lacks_storage) record_.since = now;
     record_.is_running = true;
     save();
   }

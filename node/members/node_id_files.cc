@@ -17,7 +17,7 @@
 #include "base/object_id.hh"
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
-#include "node/journal/node_journal.hh"
+#include "node/journal/state_places.hh"
 
 namespace obj {
 namespace {
@@ -52,30 +52,28 @@ bool write_id_file(const std::string& path, uint32_t id, const std::string& mach
 
 bool has_journal(const std::string& stem) {
   std::error_code ignored;
-  return std::filesystem::exists(stem + ".journal", ignored);
+  return std::filesystem::exists(stem + kJournalEnding, ignored);
 }
 
 }  // namespace
 
-NodeIdFiles::NodeIdFiles(const NodeConfig& config, std::string machine, const char* service_folder,
-                         const WhyAway& why_away)
-    : machine_(std::move(machine)) {
-  const std::string journal = journal_outside_storage(config, service_folder);
-  outside_ = journal.substr(0, journal.rfind('.'));
-  is_outside_lasting_ = outside_ != config.socket_path;
+NodeIdFiles::NodeIdFiles(const NodeConfig& config, std::string machine, const WhyAway& why_away)
+    : machine_(std::move(machine)), socket_stem_(config.socket_path) {
   for (const SpillPath& each : config.spill.directories) {
     std::error_code ignored;
     const bool is_own = !each.is_shared && !each.is_bucket() &&
                         std::filesystem::is_directory(each.path, ignored) &&
                         why_away(each.path).empty();
     may_have_hidden_state_ = may_have_hidden_state_ || !is_own;
-    if (is_own && config.state_directory.empty()) stems_.push_back(each.path + "/objd");
+    if (is_own) stems_.push_back(stem_in(each, config));
   }
+  // The default state directory follows the socket, and the id must follow the stored objects.
+  stems_.insert(config.is_state_default ? stems_.end() : stems_.begin(), own_stem(config));
 }
 
 // 0: none.
 uint32_t NodeIdFiles::read(const std::string& stem) const {
-  const UniqueFd file(::open((stem + ".node").c_str(), kIdFileFlags));
+  const UniqueFd file(::open((stem + kNodeIdEnding).c_str(), kIdFileFlags));
   const std::string text = read_small_file(file.get()).value_or("");
   if (text.empty()) return 0;
   uint32_t id = 0;
@@ -89,24 +87,17 @@ uint32_t NodeIdFiles::choose(uint32_t derived) const {
   for (const std::string& stem : stems_) {
     if (const uint32_t id = read(stem)) return id;
   }
-  if (std::ranges::any_of(stems_, has_journal)) return derived;
-  if (const uint32_t id = read(outside_)) return id;
-  if (has_journal(outside_) || may_have_hidden_state_) return derived;
-  // A reboot may empty the socket's folder, and the node then finds the same id again.
-  const ObjectId unique =
-      is_outside_lasting_ || !stems_.empty()
-          ? random_object_id()
-          : object_id_from_name(machine_ + ' ' + outside_ + ' ' + std::to_string(derived));
-  return static_cast<uint32_t>(hash(unique, 0) >> 32) | 1;
+  if (const uint32_t id = read(socket_stem_)) return id;
+  if (std::ranges::any_of(stems_, has_journal) || has_journal(socket_stem_)) return derived;
+  if (may_have_hidden_state_) return derived;
+  return static_cast<uint32_t>(hash(random_object_id(), 0) >> 32) | 1;
 }
 
 void NodeIdFiles::save(uint32_t id) const {
-  std::vector<std::string> stems = stems_;
-  stems.push_back(outside_);
-  for (const std::string& stem : stems) {
-    if (read(stem) == id || write_id_file(stem + ".node", id, machine_)) continue;
+  for (const std::string& stem : stems_) {
+    if (read(stem) == id || write_id_file(stem + kNodeIdEnding, id, machine_)) continue;
     const Error error{ErrorCode::kSystem, errno, "write"};
-    log::warn("node_id_not_saved", {{"file", stem + ".node"},
+    log::warn("node_id_not_saved", {{"file", stem + kNodeIdEnding},
                                     {"error", error},
                                     {"mend", "set node_id, or a state_directory that works"}});
   }

@@ -13,12 +13,12 @@
 
 namespace obj {
 
-// The files lie beside the node's journals, except in shared spill directories. All calls block.
+// The files lie beside the node's journal, and in each spill directory that is not shared. All
+// calls block.
 class NodeIdFiles {
  public:
-  // `machine`: see machine_id(). `service_folder`: systemd's $STATE_DIRECTORY, or null.
-  NodeIdFiles(const NodeConfig& config, std::string machine, const char* service_folder,
-              const WhyAway& why_away = never_away);
+  // `machine`: see machine_id().
+  NodeIdFiles(const NodeConfig& config, std::string machine, const WhyAway& why_away = never_away);
 
   // Returns the id that an earlier start has saved. Without one, it returns `derived`, which is
   // node_id_for(), if the node may have been known by that, and otherwise a new id.
@@ -30,10 +30,9 @@ class NodeIdFiles {
   uint32_t read(const std::string& stem) const;
 
   const std::string machine_;
-  // Paths of journals, without their ending.
-  std::vector<std::string> stems_;  // in the spill directories
-  std::string outside_;
-  bool is_outside_lasting_ = false;
+  // See state_places.hh.
+  std::vector<std::string> stems_;  // those that get a file, with the one that counts most first
+  const std::string socket_stem_;
   bool may_have_hidden_state_ = false;  // storage is shared or away
 };
 

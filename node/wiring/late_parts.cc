@@ -19,6 +19,7 @@
 #include "base/os/kernel.hh"
 #include "base/os/unique_fd.hh"
 #include "fabric/listen_address.hh"
+#include "node/journal/state_places.hh"
 #include "node/network/own_addresses.hh"
 
 namespace obj {
@@ -56,13 +57,9 @@ std::vector<std::string> notes_of(const NodeConfig& config, const char* service_
   return notes;
 }
 
-// In a folder such as /tmp, another user could plant one.
 std::string read_note(const std::string& note) {
-  struct stat about{};
   std::string text;
-  if (::lstat(note.c_str(), &about) == 0 && S_ISREG(about.st_mode) && about.st_uid == ::geteuid()) {
-    std::getline(std::ifstream(note), text);
-  }
+  if (is_own_file(note)) std::getline(std::ifstream(note), text);
   return text;
 }
 
@@ -131,6 +128,8 @@ std::string check_fstab(const std::string& folder) {
 std::string check_mount(const NodeConfig& config, const char* service_folder,
                         const std::string& folder) {
   if (std::string why = check_fstab(folder); !why.empty()) return why;
+  // The folder is made only in a home that is there, and its note would litter the socket's folder.
+  if (config.is_state_default && folder == config.state_directory) return "";
   std::error_code error;
   const std::string real = std::filesystem::weakly_canonical(folder, error).string() + '/';
   const std::string mount = mount_point_of(folder);

@@ -58,6 +58,21 @@ def _options(settings: Mapping[str, object]) -> list[str]:
     return options
 
 
+def _state_setting(settings: Mapping[str, object], folder: pathlib.Path) -> dict[str, object]:
+    """The state ends with `folder`, unless a later daemon can be the same node."""
+    named = settings.get("spill_directory", "")
+    entries = named if isinstance(named, (list, tuple)) else str(named).split(",")
+    paths = [str(entry).strip() for entry in entries]
+    own = [path for path in paths if os.path.isabs(path) and os.path.isdir(path)]
+    if own:  # a shared folder has parameters, and so is not among these
+        used = [path for path in own if os.path.exists(os.path.join(path, "objd.journal"))]
+        return {"state_directory": (used or own)[0]}
+    has_identity = "socket" in settings or "node_id" in settings
+    if "config" in settings or (has_identity and ("listen" in settings or any(paths))):
+        return {}
+    return {"state_directory": folder}
+
+
 class PrivateDaemon:
     """The daemon is ready when the constructor returns, and stops when this object is dropped."""
 
@@ -79,8 +94,11 @@ class PrivateDaemon:
         is_short = len(os.fsencode(tempfile.gettempdir())) <= _TEMPORARY_PATH_MAX
         folder = pathlib.Path(tempfile.mkdtemp(prefix="objd-", dir=None if is_short else "/tmp"))
         settings = {"config": os.devnull, "socket": folder / "objd.sock", "log_level": "warn",
-                    **settings}
+                    **_state_setting(settings, folder), **settings}
         self.socket = os.path.abspath(str(settings["socket"]))
+        # That of a service which runs this program is not the daemon's.
+        environment = {name: value for name, value in os.environ.items()
+                       if name != "STATE_DIRECTORY"}
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notices:
             try:
                 notices.bind(str(folder / "notify"))
@@ -90,7 +108,7 @@ class PrivateDaemon:
                         ["/bin/sh", "-c", _SUPERVISOR, "objd-supervisor", folder, program,
                          *_options(settings)],
                         stdin=supervisor_input.fileno(), stdout=subprocess.PIPE, stderr=log,
-                        env={**os.environ, "NOTIFY_SOCKET": str(folder / "notify"),
+                        env={**environment, "NOTIFY_SOCKET": str(folder / "notify"),
                              **self.tcp_warning.bind(folder)},
                         start_new_session=True)
             except BaseException:

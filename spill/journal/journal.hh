@@ -25,8 +25,9 @@ enum class JournalTable : uint8_t {
   kScopeUsers = 7,
   kEpoch = 8,      // of the decision store
   kDecisions = 9,  // the first of those from here on: one for each DecisionTable
+  kSpillIds = 31,
 };
-inline constexpr size_t kJournalTables = 16;
+inline constexpr size_t kJournalTables = 32;
 
 struct JournalEntry {
   ObjectId key;

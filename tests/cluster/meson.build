@@ -39,7 +39,7 @@ foreach name, options : {
   test(name, find_program('python3'), args: [files('admin_guide_test.py'), objd, objctl, options[0]],
     suite: options[1], timeout: 400, kwargs: with_support)
 endforeach
-foreach name : ['returns', 'site_network']
+foreach name : ['defaults', 'returns', 'site_network', 'state']
   test('cluster/' + name, find_program('python3'), args: files(name + '_test.py'), suite: 'cluster', timeout: 300,
     kwargs: with_support)
 endforeach

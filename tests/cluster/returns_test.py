@@ -145,8 +145,10 @@ class JournalAway(ClusterCase):
         node.kill()
         return node
 
-    def lose_spare_journal(self):
-        (self.node.folder / "objd.sock.journal").unlink(missing_ok=True)
+    def move_journal_to(self, disk):
+        """Release 0.5 stored it in a spill directory."""
+        journal, = self.node.folder.glob("state/**/objd.journal")
+        journal.rename(self.node.folder / disk / "objd.journal")
 
     def assert_deleted(self):
         wait_until(lambda: has(self.node, "y"))
@@ -159,24 +161,9 @@ class JournalAway(ClusterCase):
         node.start()
         self.assert_deleted()
 
-    def test_the_journals_of_both_directories_count_at_later_starts(self):
-        node = self.delete_while_away("b", "a")
-        self.lose_spare_journal()
-        plug(node, "b")
-        unplug(node, "a")
-        node.start().run("rm", "name:other")
-        node.kill()
-        self.lose_spare_journal()
-        plug(node, "a")
-        for _ in range(2):
-            node.start()
-            self.assert_deleted()
-            stop(node)
-        self.assertEqual(len(list(node.folder.glob("?/objd.journal"))), 1)
-
     def test_a_journal_counts_from_the_return_of_its_directory_on(self):
         node = self.delete_while_away("b", "a")
-        self.lose_spare_journal()
+        self.move_journal_to("a")
         plug(node, "b")
         unplug(node, "a")
         node.start()
@@ -185,6 +172,7 @@ class JournalAway(ClusterCase):
         stop(node)
         node.start()
         self.assert_deleted()
+        wait_until(lambda: not (node.folder / "a" / "objd.journal").exists())
 
 
 if __name__ == "__main__":

@@ -289,9 +289,11 @@ TEST_F(DiskFaults, a_start_refuses_a_bare_mount_point_until_it_has_a_disk_or_the
     const ProgramEnd end = run_program(argv);
     EXPECT_THAT(end.output, testing::HasSubstr("the file system at " + disk.path() + " is away"));
     EXPECT_TRUE(std::filesystem::is_empty(disk.path()));
-    const size_t note = end.output.find(objd.socket() + ".mount-");
+    const std::string advice = "a disk of its own, remove ";
+    const size_t note = end.output.rfind(advice);
     ASSERT_NE(note, std::string::npos) << end.output;
-    ASSERT_TRUE(std::filesystem::remove(end.output.substr(note, objd.socket().size() + 15)));
+    const std::string path = end.output.substr(note + advice.size());
+    ASSERT_TRUE(std::filesystem::remove(path.substr(0, path.find(".mount-") + 15)));
     objd.restart();
     expect_storage_works(objd.open());
   });

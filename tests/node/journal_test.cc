@@ -17,8 +17,7 @@
 #include "base/clock.hh"
 #include "base/loop/reactor.hh"
 #include "base/loop/worker_pool.hh"
-#include "base/os/default_socket.hh"
-#include "node/journal/node_journal.hh"
+#include "node/journal/state_places.hh"
 #include "spill/journal/durable_journal.hh"
 #include "spill/journal/journal_file.hh"
 #include "tests/temp_dir.hh"
@@ -224,41 +223,18 @@ TEST(JournalFormat, loses_only_the_frame_that_is_damaged_or_cut_off) {
   }
 }
 
-TEST(JournalPath, prefers_the_setting_then_storage_then_the_socket) {
-  NodeConfig config;
-  config.socket_path = "/tmp/a.sock";
-  config.cluster.node_id = 42;
-  config.spill.directories = {{"s3://bucket", true}};
-  EXPECT_EQ(journal_path(config, "/var/lib/other"), "/tmp/a.sock.journal");
-  config.socket_path = kMachineSocketPath;
-  EXPECT_EQ(journal_path(config, "/var/lib/objd"), "/var/lib/objd/objd.journal");
-  config.spill.directories.push_back({"/nfs", true});
-  EXPECT_EQ(journal_path(config, nullptr), "/nfs/0000002a.journal");
-  EXPECT_EQ(journal_lock_timeout_ns(config, "/nfs/0000002a.journal"), 60 * kSecondNs);
-  EXPECT_EQ(journal_lock_timeout_ns(config, "/nfs2/objd.journal"), kSecondNs);
-  config.spill.directories.push_back({"/disk", false});
-  EXPECT_EQ(journal_path(config, nullptr), "/disk/objd.journal");
-  EXPECT_THAT(decision_paths(config, nullptr),
-              testing::ElementsAre("/disk/objd.decisions", "/nfs/0000002a.decisions"));
-  config.state_directory = "/state";
-  EXPECT_EQ(journal_path(config, nullptr), "/state/objd.journal");
-  EXPECT_THAT(decision_paths(config, nullptr), testing::ElementsAre("/state/objd.decisions"));
-}
-
-TEST(JournalPath, avoids_a_missing_spill_directory_and_then_stays_with_the_newer_file) {
+TEST(StatePlaces, begin_with_the_state_directory_and_name_no_file_twice) {
   const TempDir root;
   NodeConfig config;
-  config.spill.directories = {{root.file("a"), false}, {root.file("b"), false}};
-  std::filesystem::create_directory(root.file("b"));
-  EXPECT_EQ(journal_path(config, nullptr), root.file("b/objd.journal"));
-  std::filesystem::create_directory(root.file("a"));
-  EXPECT_EQ(journal_path(config, nullptr), root.file("a/objd.journal"));
-
-  for (const char* const name : {"a/objd.journal", "b/objd.journal"})
-    std::ofstream{root.file(name)} << "";
-  const auto time = std::filesystem::last_write_time(root.file("b/objd.journal"));
-  std::filesystem::last_write_time(root.file("a/objd.journal"), time - std::chrono::hours(1));
-  EXPECT_EQ(journal_path(config, nullptr), root.file("b/objd.journal"));
+  config.socket_path = root.file("a.sock");
+  config.cluster.node_id = 42;
+  config.state_directory = root.path();
+  config.spill.directories = {{"s3://bucket", true}, {"/nfs", true}, {root.file("."), false}};
+  EXPECT_THAT(state_places(config, {"/former/objd"}, kJournalEnding),
+              testing::ElementsAre(root.file("objd.journal"), "/former/objd.journal",
+                                   "/nfs/0000002a.journal"));
+  std::ofstream{root.file("a.sock.decisions")} << "";
+  EXPECT_EQ(state_places(config, {}, kDecisionsEnding).back(), root.file("a.sock.decisions"));
 }
 
 }  // namespace

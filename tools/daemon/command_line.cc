@@ -116,6 +116,7 @@ CommandLine apply_all(const Program& program, std::span<const Setting> settings,
   CommandLine line;
   for (const Setting& setting : settings) {
     Value value = values.at(setting.key);
+    if (value.text.empty() && setting.default_value.empty()) value.is_given = false;
     if (!value.is_given && setting.fitted_default) value.text = setting.fitted_default();
     if (const Problem problem = setting.apply(value.text)) {
       return exit_with(program, setting.key + " = '" + echoed(value.text) + "' (" +

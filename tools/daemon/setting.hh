@@ -25,6 +25,7 @@ struct Setting {
   std::string default_origin = "default";  // "environment NAME" if that is where it came from
   bool is_switch = false;                  // --key alone means "true"
   // What is in force where nobody gave a value, if that depends on the settings before this one.
+  // If `default_value` is empty, an empty value counts as none.
   std::function<std::string()> fitted_default = {};
 };
 

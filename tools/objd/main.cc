@@ -24,6 +24,7 @@
 #include "tools/daemon/open_files.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
+#include "tools/objd/own_files.hh"
 #include "tools/objd/reload.hh"
 #include "tools/objd/settings.hh"
 #include "tools/objd/takeover.hh"
@@ -131,13 +132,20 @@ int run(const ObjdCommand& command, int argc, char** argv,
   block_daemon_signals();      // UCX starts a thread
   ExitDeadline exit_deadline;  // it outlives the node
   std::expected<std::unique_ptr<Node>, std::string> node;
-  if (inheritance) node = take_over(command.node, std::move(inheritance));
+  NodeConfig config = command.node;
+  std::expected<UniqueFd, std::string> own_files = UniqueFd(-1);
+  if (inheritance) {
+    own_files = make_own_files(config);
+    if (!own_files) inheritance->go_back(own_files.error());
+    if (own_files) node = take_over(config, std::move(inheritance));
+  }
   const bool is_successor = *node != nullptr;
   if (!is_successor) {
     const auto why_not = [&] { return why_too_early(command.node); };
     if (const auto end = wait_until_ready("objd", command.start_wait_s, why_not)) return *end;
     ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
-    node = Node::start(command.node);
+    own_files = make_own_files(config);  // after the wait, since the home may be mounted late
+    node = own_files ? Node::start(config) : std::unexpected(own_files.error());
   }
   if (!node) {
     log::error("start_failed", {{"reason", node.error()}});

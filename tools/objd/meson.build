@@ -6,6 +6,7 @@ objd_settings_lib = static_library('objd_settings',
   dependencies: [node_parts, daemon_dep])
 objd = executable('objd',
   'main.cc',
+  'own_files.cc',
   'reload.cc',
   'takeover.cc',
   dependencies: [mimalloc, node_dep, declare_dependency(link_with: objd_settings_lib), daemon_dep],

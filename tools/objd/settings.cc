@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
@@ -26,9 +25,10 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/port_settings.hh"
 #include "tools/daemon/rdma_settings.hh"
-#include "tools/daemon/secret_file.hh"
+#include "tools/daemon/secret_settings.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
+#include "tools/daemon/state_directory.hh"
 #include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
@@ -217,14 +217,6 @@ Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
   return {};
 }
 
-template <class Secret>
-Problem apply_node_secret(const std::string& path, const ClusterConfig& cluster, Secret& target) {
-  // A user's private objd reads the machine's configuration, which names a secret that only the
-  // service may read. A node without a port does not need it.
-  if (cluster.listen.empty() && ::access(path.c_str(), R_OK) != 0 && errno == EACCES) return {};
-  return apply_secret_file(path, target);
-}
-
 // A size, with or without "/s".
 Problem apply_bandwidth(const std::string& typed, uint64_t& target) {
   std::string_view text = trimmed(typed);
@@ -311,6 +303,7 @@ Problem apply_node_ports(const std::string& text, ClusterConfig& cluster) {
 std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
   static const std::map<std::string, Transport> kTransports{
       {"auto", Transport::kAuto}, {"verbs", Transport::kVerbs}, {"ucx", Transport::kUcx}};
+  const auto listens = [&cluster] { return !cluster.is_alone(); };
   Setting port_range = port_range_setting(cluster.ports);
   port_range.apply = [&](const std::string& value) { return apply_node_ports(value, cluster); };
   return {
@@ -345,15 +338,8 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
       {"embedded_directory", "run the directory in this objd, as it does if `directory` is empty",
        "false", [&](const std::string& value) { return apply_embedded(value, cluster); }, "default",
        true},
-      {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
-       "",
-       [&](const std::string& value) {
-         return apply_node_secret(value, cluster, cluster.secret.own);
-       }},
-      {"accepted_secret_file", kAcceptedSecretHelp, "",
-       [&](const std::string& value) {
-         return apply_node_secret(value, cluster, cluster.secret.accepted);
-       }},
+      secret_file_setting(cluster.secret, listens),
+      accepted_secret_file_setting(cluster.secret, listens),
       {"node_id", "number of this node in the cluster; 0: chosen once, and saved", "0",
        [&](const std::string& value) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);
@@ -587,8 +573,10 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
          return {};
        },
        std::getenv("OBJD_SOCKET") != nullptr ? "environment OBJD_SOCKET" : "default"},
-      {"socket_mode", "file mode of the socket, octal: who may connect", "0660",
-       [&](const std::string& value) { return apply_mode(value, node); }},
+      {"socket_mode", "file mode of the socket, octal: who may connect", "0600",
+       [&](const std::string& value) { return apply_mode(value, node); }, "default", false,
+       // The service's group is made for its clients. A user's group may hold everybody.
+       [&] { return node.socket_path == kMachineSocketPath ? "0660" : "0600"; }},
       {"access", "who may delete objects and end scopes: all, or owner (and administrators)", "all",
        [&](const std::string& value) { return apply_access(value, node.access); }},
       {"admin_group", "with access = owner: a group of administrators, beside root and objd's user",
@@ -642,13 +630,12 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
   std::ranges::move(etcd_settings_of(node.cluster.etcd), std::back_inserter(all));
   std::ranges::move(spill_settings_of(node.spill), std::back_inserter(all));
   std::ranges::move(fallback_settings_of(node.fallback), std::back_inserter(all));
-  all.push_back({"state_directory",
-                 "a directory for the journal; empty: a spill directory, or beside the socket", "",
-                 [&](const std::string& value) -> Problem {
-                   if (!value.empty() && !value.starts_with('/')) return "must be an absolute path";
-                   node.state_directory = value;
-                   return {};
-                 }});
+  all.push_back(state_directory_setting(
+      "a folder for the journal", [&] { return node_state_directory(node.socket_path); },
+      [&](const std::string& folder, bool is_default) {
+        node.state_directory = folder;
+        node.is_state_default = is_default;
+      }));
   all.push_back(start_wait_setting(command.start_wait_s));
   all.push_back(log_level_setting(command.log_level));
   all.push_back(log_file_setting(command.log_file));

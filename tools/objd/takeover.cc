@@ -14,6 +14,7 @@
 #include "node/restart/restart.hh"
 #include "node/restart/successor.hh"
 #include "node/wiring/late_parts.hh"
+#include "tools/objd/own_files.hh"
 
 namespace obj {
 namespace {
@@ -28,7 +29,15 @@ std::string why_check_fails(const ObjdCommand& command) {
     return "cannot append to log_file '" + command.log_file + "'";
   }
   if (std::string why = why_too_early(command.node); !why.empty()) return why;
-  const auto checked = Node::check(command.node);
+  // A new secret would cut the successor off from its cluster.
+  const ClusterConfig& cluster = command.node.cluster;
+  if (!cluster.is_alone() && cluster.secret.own.empty()) {
+    return "the secret_file '" + cluster.secret.file +
+           "' does not exist; copy it from another node";
+  }
+  NodeConfig node = command.node;
+  if (const auto made = make_own_files(node); !made) return made.error();
+  const auto checked = Node::check(node);
   return checked ? "" : checked.error();
 }
 

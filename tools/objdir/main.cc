@@ -11,8 +11,10 @@
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/open_files.hh"
+#include "tools/daemon/secret_settings.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
+#include "tools/daemon/state_directory.hh"
 #include "tools/objdir/settings.hh"
 #include "tools/program_start.hh"
 #include "tools/standard_descriptors.hh"
@@ -39,7 +41,15 @@ void check_changes(const ObjdirCommand& present, const ObjdirCommand& next, Serv
   status.set_reload(unchanged);
 }
 
-int run(const ObjdirCommand& command, int argc, char** argv) {
+// Makes the default secret and the default state directory.
+Problem make_own_files(ObjdirCommand& command) {
+  if (Problem problem = make_missing_secret(command.host.fabric.secret)) return problem;
+  if (command.default_state_directory.empty() || command.host.etcd.is_wanted()) return {};
+  const auto opened = open_state_directory(command.default_state_directory, true);
+  return opened ? Problem() : opened.error();
+}
+
+int run(ObjdirCommand command, int argc, char** argv) {
   if (!log::open(command.log_level, command.log_file)) {
     std::cerr << "objdir: cannot append to log_file '" << command.log_file << "'\n";
     return 1;
@@ -49,7 +59,9 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   block_daemon_signals();    // UCX starts a thread
   const auto why_not = [&] { return why_too_early(command.host); };
   if (const auto end = wait_until_ready("objdir", command.start_wait_s, why_not)) return *end;
-  const auto memory = ProcessMemory::open_for_directory(command.memory_limit_bytes);
+  const Problem problem = make_own_files(command);
+  const auto memory = problem ? std::unexpected(*problem)
+                              : ProcessMemory::open_for_directory(command.memory_limit_bytes);
   DirectoryHostOptions options = command.host;
   if (memory) options.directory.memory_limit = &(*memory)->limit();
   auto host = memory ? DirectoryHost::start(options) : std::unexpected(memory.error());
@@ -66,7 +78,7 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   if (!command.host.etcd.is_wanted() && command.host.decision_paths.empty()) {
     log::warn("decisions_in_memory",
               {{"note", "a restart forgets the deletes that absent nodes have missed"},
-               {"mend", "set state_directory, or `etcd` if there are several directories"}});
+               {"mend", "give `listen` a port other than 0, or set state_directory"}});
   }
   ServiceStatus status;
   const auto on_hang_up = [&] {

@@ -2,7 +2,6 @@
 #include "tools/objdir/settings.hh"
 
 #include <algorithm>
-#include <cstdlib>
 #include <iterator>
 #include <string>
 #include <vector>
@@ -11,9 +10,10 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/port_settings.hh"
 #include "tools/daemon/rdma_settings.hh"
-#include "tools/daemon/secret_file.hh"
+#include "tools/daemon/secret_settings.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
+#include "tools/daemon/state_directory.hh"
 #include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
@@ -26,19 +26,19 @@ Setting number(const std::string& key, const std::string& help, const std::strin
           }};
 }
 
-// systemd names the unit's folders in the environment, with colons between them.
-Setting state_directory_setting(DirectoryHostOptions& host) {
-  const char* const variable = std::getenv("STATE_DIRECTORY");
-  const std::string folders = variable != nullptr ? variable : "";
-  return {"state_directory", "an existing folder for the decisions, unless etcd keeps them",
-          folders.substr(0, folders.find(':')),
-          [&host](const std::string& value) -> Problem {
-            if (!value.empty() && !value.starts_with('/')) return "must be an absolute path";
-            host.decision_paths.clear();
-            if (!value.empty()) host.decision_paths.push_back(value + "/objdir.decisions");
-            return {};
-          },
-          variable != nullptr ? "environment STATE_DIRECTORY" : "default"};
+// REQUIRES: `listen` has been applied.
+Setting decisions_setting(ObjdirCommand& command) {
+  // Nothing tells the next start of a directory on any port from another directory.
+  const auto own_folder = [&listen = command.host.fabric.listen] {
+    return listen.ends_with(":0") ? "" : objdir_state_directory(listen);
+  };
+  const auto take = [&command](const std::string& folder, bool is_default) {
+    if (folder.empty()) return;
+    command.host.decision_paths = {folder + "/objdir.decisions"};
+    if (is_default) command.default_state_directory = folder;
+  };
+  return state_directory_setting("a folder for the decisions, unless etcd keeps them", own_folder,
+                                 take);
 }
 
 Setting memory_limit_setting(uint64_t& bytes) {
@@ -67,10 +67,8 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
        }},
       port_range_setting(fabric.ports),
       allowed_networks_setting(fabric.ports),
-      {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
-       "", [&](const std::string& value) { return apply_secret_file(value, fabric.secret.own); }},
-      {"accepted_secret_file", kAcceptedSecretHelp, "",
-       [&](const std::string& value) { return apply_secret_file(value, fabric.secret.accepted); }},
+      secret_file_setting(fabric.secret, [] { return true; }),
+      accepted_secret_file_setting(fabric.secret, [] { return true; }),
       net_devices_setting(fabric.net_devices),
       number("lease_ms", "a node that is silent for so long is dead", "1000", 100, 600'000,
              directory.lease_ms),
@@ -96,7 +94,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
       number("poll_us", "how long to poll after the last message before sleeping", "200", 0,
              1'000'000, command.host.poll_us),
       memory_limit_setting(command.memory_limit_bytes),
-      state_directory_setting(command.host),
+      decisions_setting(command),
   };
   std::ranges::move(rdma_settings_of(command.host.lanes.ports), std::back_inserter(all));
   std::ranges::move(etcd_settings_of(command.host.etcd), std::back_inserter(all));

@@ -14,7 +14,8 @@ namespace obj {
 struct ObjdirCommand {
   CommandLine line;
   DirectoryHostOptions host;
-  uint64_t memory_limit_bytes = 0;  // 0: the control group's, or the machine's memory
+  std::string default_state_directory;  // empty: somebody has chosen one, or there is none
+  uint64_t memory_limit_bytes = 0;      // 0: the control group's, or the machine's memory
   uint32_t start_wait_s = 0;
   log::Level log_level = log::Level::kInfo;
   std::string log_file;

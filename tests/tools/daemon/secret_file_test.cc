@@ -12,7 +12,10 @@
 #include <expected>
 #include <filesystem>
 #include <fstream>
+#include <future>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "tests/temp_dir.hh"
 
@@ -72,10 +75,10 @@ TEST_F(SecretFile, that_is_missing_or_empty_is_made_by_the_line_in_the_refusal) 
 
 TEST_F(SecretFile, that_everybody_reads_is_closed_by_the_line_in_the_refusal) {
   std::filesystem::create_directory(dir_.file("etc"));
-  std::ofstream(path_) << "secret\r\n";
+  std::ofstream(path_) << "sixteen bytes ..\r\n";
   ASSERT_EQ(::chmod(path_.c_str(), 0644), 0);
   mend("; ");
-  EXPECT_EQ(read_secret_file(path_).value_or(""), "secret");
+  EXPECT_EQ(read_secret_file(path_).value_or(""), "sixteen bytes ..");
 }
 
 TEST_F(SecretFile, is_the_daemons_to_read_whoever_follows_the_refusal) {
@@ -95,6 +98,16 @@ TEST_F(SecretFile, is_the_daemons_to_read_whoever_follows_the_refusal) {
   if (service_user() == ::geteuid()) return;  // who may read all that is his own
   ASSERT_EQ(::chown(path_.c_str(), ::geteuid(), ::getegid()), 0);
   mend_as_told("; ");
+}
+
+TEST_F(SecretFile, that_many_make_at_once_is_one) {
+  std::vector<std::future<std::expected<std::string, std::string>>> makers;
+  for (int count = 0; count < 16; count++) {
+    makers.push_back(std::async(std::launch::async, read_or_make_secret, path_));
+  }
+  std::set<std::string> secrets;
+  for (auto& maker : makers) secrets.insert(maker.get().value_or("refused"));
+  EXPECT_EQ(secrets, std::set{read_secret_file(path_).value_or("")});
 }
 
 TEST_F(SecretFile, has_a_limit) {

@@ -315,10 +315,9 @@ TEST(Examination, shows_the_numa_placement_and_what_failed_of_it) {
   expect(check_numa(facts).at(0), Verdict::kWarning, "mbind failed", "numa_node");
 }
 
-TEST(Examination, warns_of_a_missing_secret_off_loopback_only) {
+TEST(Examination, names_the_secret_off_loopback_only) {
   MachineFacts facts = healthy();
-  facts.secret_file = "";
-  expect(check_secret(facts).at(0), Verdict::kWarning, "10.0.0.7:7461", "secret_file = FILE");
+  EXPECT_EQ(check_secret(facts).at(0).says, "peers must know the secret in /etc/objd/secret");
   facts.listen.address = "127.0.0.1:7461";
   EXPECT_TRUE(check_secret(facts).empty());
 }

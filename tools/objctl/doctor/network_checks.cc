@@ -8,6 +8,7 @@
 
 #include "base/host_port.hh"
 #include "tools/objctl/doctor/examination.hh"
+#include "base/shell_word.hh"
 
 namespace objctl {
 namespace {
@@ -95,7 +96,8 @@ Finding own_directory(const PortFact& port) {
 
 // As it was: an objdir in the place of an objd would keep that one from coming back.
 std::string directory_start(const std::string& secret_file) {
-  const std::string secret = secret_file.empty() ? "" : ", with --secret-file " + secret_file;
+  const std::string secret =
+      secret_file.empty() ? "" : ", with --secret-file " + obj::shell_word(secret_file);
   return "start the objd (or objdir) that runs the directory there" + secret;
 }
 
@@ -205,15 +207,10 @@ std::vector<Finding> check_secret(const MachineFacts& facts) {
          "objctl restart   # once all peers accept it: see accepted_secret_file in objd.conf(5)"}};
   }
   if (!daemon_runs(facts) || address.empty() || is_loopback(address)) return {};
-  if (!facts.secret_file.empty()) {
-    const std::string second =
-        facts.accepted_secret_file.empty() ? "" : " or in " + facts.accepted_secret_file;
-    return {{"secret", Verdict::kOk, "peers must know the secret in " + facts.secret_file + second,
-             ""}};
-  }
-  return {{"secret", Verdict::kWarning,
-           "objd has no secret: anyone who reaches " + address + " can read and delete all objects",
-           "secret_file = FILE   # in objd.conf, with the same content on all nodes"}};
+  const std::string second =
+      facts.accepted_secret_file.empty() ? "" : " or in " + facts.accepted_secret_file;
+  return {
+      {"secret", Verdict::kOk, "peers must know the secret in " + facts.secret_file + second, ""}};
 }
 
 Finding check_directory(const MachineFacts& facts) {
