@@ -13,6 +13,7 @@
 #include "base/clock.hh"
 #include "base/os/packet.hh"
 #include "tests/fault/honest_witness.hh"
+#include "tests/counts.hh"
 
 namespace obj {
 namespace {
@@ -209,7 +210,7 @@ TEST_F(HostileClient, that_waits_for_one_id_65536_times_delays_nobody) {
   EXPECT_TRUE(wait_until([&] { return status_of(honest_)["waiting"]["gets"] == 65536; }));
   const uint64_t start_ns = monotonic_ns();
   expect_service();
-  EXPECT_LT(ms_since(start_ns), 500 * kSlowness);
+  EXPECT_LT(ms_since(start_ns), time_limit_ms(500));
   obj_id id;
   std::memcpy(id.bytes, id_.bytes.data(), sizeof id.bytes);
   ASSERT_THAT(put(honest_, id, "at last"), Gives(OBJ_OK));

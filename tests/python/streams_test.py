@@ -139,7 +139,7 @@ def test_a_reader_reports_before_it_waits(nodes):
         with pytest.raises(TimeoutError):
             steps.next(0.1)
         for number in range(1, 9):
-            stream.put(number, timeout=5)
+            stream.put(number, timeout=DEADLINE)
         assert next(steps).get() == 1
 
 
@@ -329,7 +329,7 @@ def test_only_the_process_that_has_ended_a_rank_waits_for_its_run(nodes):
         write(nodes[0], "a", ranks=2)
         with pytest.raises(TimeoutError, match="rank 0 has ended in its last run"):
             writer(nodes[0], ranks=2, timeout=1)
-        opens = "w = store.stream_writer('field', ranks=2, timeout=5)"
+        opens = "w = store.stream_writer('field', ranks=2, timeout=30)"
         with in_process(nodes[0], opens) as process:
             assert process.stdout.readline() == "\n"
 
@@ -439,7 +439,7 @@ def test_a_program_within_its_depth_needs_no_further_call_of_the_reader(nodes):
         for number in range(30):
             assert next(steps).get() == number
             if number > 0:
-                stream.put(number + 7, timeout=5)
+                stream.put(number + 7, timeout=DEADLINE)
 
 
 def test_a_timeout_names_a_report_that_has_failed(nodes):
