@@ -20,9 +20,9 @@
 //   struct              the length of its fields as u16, then the fields
 //   batch               for each message its index in a variant as u8, then the struct
 //
-// The encoding can grow. A reader skips fields that follow those it knows, and leaves fields that
-// the writer lacked at their defaults. It skips a message of an unknown index, unless the writer
-// has marked it as required. So append fields and messages, and never reorder or remove one.
+// A stored record can grow. A reader skips fields that follow those it knows, and leaves fields
+// that the writer lacked at their defaults. So append its fields, and never reorder or remove one.
+// Any change of a message needs a higher kProtocol instead.
 #pragma once
 
 #include <concepts>
@@ -49,11 +49,6 @@ concept HasFields = requires(T& value) { T::fields(value); };
 
 template <class T>
 concept IsArray = requires { std::tuple_size<T>::value; };
-
-// Set in the index of a message whose struct has `static constexpr bool kIsRequired = true`.
-inline constexpr uint8_t kRequiredMessage = 0x80;
-template <class Message>
-concept IsRequired = Message::kIsRequired;
 
 // REQUIRES: each struct takes less than 64 KiB.
 template <class T>
@@ -133,13 +128,9 @@ std::optional<T> decode_record(std::span<const std::byte> bytes) {
 // Appends the message to a batch.
 template <class... Messages>
 void write_message(ByteWriter& batch, const std::variant<Messages...>& message) {
-  static_assert(sizeof...(Messages) <= kRequiredMessage);
-  std::visit(
-      [&]<class Message>(const Message& each) {
-        const uint8_t mark = IsRequired<Message> ? kRequiredMessage : 0;
-        write_field(batch.u8(static_cast<uint8_t>(message.index() | mark)), each);
-      },
-      message);
+  static_assert(sizeof...(Messages) <= UINT8_MAX);
+  batch.u8(static_cast<uint8_t>(message.index()));
+  std::visit([&](const auto& each) { write_field(batch, each); }, message);
 }
 
 // A batch of one message.
@@ -150,19 +141,14 @@ ByteWriter encode_message(const std::variant<Messages...>& message) {
   return batch;
 }
 
-// Nothing: the bytes are malformed, or have a required message that `Variant` lacks.
+// Nothing: the bytes are malformed.
 template <class Variant>
 std::optional<std::vector<Variant>> decode_batch(std::span<const std::byte> batch) {
   ByteReader in(batch);
   std::vector<Variant> messages;
   while (in.left() > 0) {
-    const uint8_t tag = in.u8();
-    const size_t index = tag % kRequiredMessage;
-    if (index >= std::variant_size_v<Variant>) {
-      in.raw(in.u16());
-      if (tag >= kRequiredMessage) in.fail();
-      continue;
-    }
+    const size_t index = in.u8();
+    if (index >= std::variant_size_v<Variant>) return std::nullopt;
     Variant& message = messages.emplace_back();
     [&]<size_t... kIndex>(std::index_sequence<kIndex...>) {
       ((index == kIndex ? read_field(in, message.template emplace<kIndex>()) : void()), ...);

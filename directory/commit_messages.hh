@@ -149,14 +149,13 @@ struct ClaimMessage {
   ObjectId id{};
   uint64_t number = 0;
   NodeId node = kNoNode;
-  bool is_replacing = false;  // kClaim; needs kFeatureReplace
+  bool is_replacing = false;  // kClaim
   // With that, the version that the object must have, or 0 if there must be none. In kTaken, the
   // one that it has.
   //
   // An exclusive put that would supersede a lost one has two steps. Its kGranted names the lost
   // holder in `node`, and its kDone has the version 0. When the put has succeeded, a second kClaim
-  // has its version and that node, and each answer echoes the version. A node or leader that knows
-  // only the first step supersedes at kDone.
+  // has its version and that node, and each answer echoes the version.
   std::optional<Version> version{};
   Access access{};                  // kClaim of a replace: its client's
   UserId owner = kNoUser;           // kNotOwner

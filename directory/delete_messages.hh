@@ -21,7 +21,7 @@ inline constexpr UserId kUnknownOwner = kNoUser - 1;
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
 
-// A *run* stands for up to so many messages of one kind. It needs kFeatureDeleteRuns.
+// A *run* stands for up to so many messages of one kind.
 inline constexpr size_t kRunMax = 1024;
 
 inline bool are_puts(const std::vector<Version>& puts) {
@@ -33,11 +33,9 @@ inline bool are_puts(const std::vector<Version>& puts) {
 // before each order that belongs to that replace. The node does not acknowledge it.
 struct ReplaceResult {
   PutName put{};  // version 0: there is no replace
-  // Only from a node of release 0.2, which publishes first. That put goes instead.
-  bool has_failed = false;
 
   bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
-  static auto fields(auto& m) { return std::tie(m.put, m.has_failed); }
+  static auto fields(auto& m) { return std::tie(m.put); }
 };
 
 // ---- from a node --------------------------------------------------------------------------------
@@ -47,7 +45,7 @@ struct OwnCopy {
   Version put = 0;  // 0: nothing
   bool is_primary = false;
   bool may_return = false;  // its storage has not confirmed the removal yet
-  Access deleter{};         // the client; a leader without kFeatureOwners ignores it
+  Access deleter{};         // the client
   uint32_t origin = 0;      // of the put
 
   static auto fields(auto& m) {
@@ -93,23 +91,20 @@ struct Applied {
 };
 
 // The request of a replace, which follows the report of its put. `called` is the version before
-// that put, or 0 if it has failed. It needs kFeatureReplace.
+// that put.
 struct ReplaceEnded {
   Request request{};
   ReplaceResult replace{};
   bool has_replicas = false;  // so other nodes have removed older puts without an order
 
   bool is_valid() const {
-    return replace.put.id == request.id &&
-           request.called == (replace.has_failed ? 0 : replace.put.version - 1);
+    return replace.put.id == request.id && request.called == replace.put.version - 1;
   }
   static auto fields(auto& m) { return std::tie(m.request, m.replace, m.has_replicas); }
 };
 
 // `first`, and a request like it for each id. Their `cookie` and `called` count on from its own.
 struct RequestRun {
-  static constexpr bool kIsRequired = true;
-
   Request first{};
   std::vector<ObjectId> ids{};
   std::vector<Version> puts{};  // these two: of their own copies; empty if `first` has none
@@ -149,8 +144,6 @@ struct Answer {
 
 // Orders that each name one put.
 struct OrderRun {
-  static constexpr bool kIsRequired = true;
-
   std::vector<ObjectId> ids{};
   std::vector<Version> puts{};
   std::vector<uint32_t> origins{};
@@ -164,8 +157,6 @@ struct OrderRun {
 
 // Answers with the outcome kDone.
 struct DoneRun {
-  static constexpr bool kIsRequired = true;
-
   std::vector<uint64_t> cookies{};
   Version clock = 0;
 

@@ -99,9 +99,6 @@ inline bool append(DoneRun& run, const Answer& answer) {
 template <class Variant>
 class RunBatch {
  public:
-  // Whether the receiver has wire::kFeatureDeleteRuns.
-  void allow_runs(bool is_allowed) { has_runs_ = is_allowed; }
-
   void add(const Request& request) { add_to<RequestRun>(request); }
   void add(const FreeOrder& order) { add_to<OrderRun>(order); }
   void add(const Answer& answer) { add_to<DoneRun>(answer); }
@@ -120,7 +117,7 @@ class RunBatch {
     Run* const open = count_ > 0 ? std::get_if<Run>(&run_) : nullptr;
     if (open != nullptr && count_ < kRunMax && append(*open, message)) return void(count_++);
     end_run();
-    if (has_runs_ && append(run_.template emplace<Run>(), message)) return void(count_++);
+    if (append(run_.template emplace<Run>(), message)) return void(count_++);
     batch_.add(message);
   }
   void end_run() {
@@ -130,7 +127,6 @@ class RunBatch {
   TopicBatch<Variant> batch_;
   Variant run_;
   size_t count_ = 0;  // of the messages in it
-  bool has_runs_ = false;
 };
 
 }  // namespace obj::directory::deletes

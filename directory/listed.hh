@@ -24,15 +24,10 @@ struct ListRequest {
 struct ListAnswer {
   uint64_t tag = 0;
   bool is_rebuilding = false;
-  ListPage page{};                // empty while the directory rebuilds
-  bool knows_delimiters = false;  // an older directory ignores ListQuery::delimiter
-  bool has_flushed = false;       // or has waited long enough for a member
-  bool knows_gaps = false;        // and ListQuery::with_missing
+  ListPage page{};           // empty while the directory rebuilds
+  bool has_flushed = false;  // or has waited long enough for a member
 
-  static auto fields(auto& m) {
-    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters, m.has_flushed,
-                    m.knows_gaps);
-  }
+  static auto fields(auto& m) { return std::tie(m.tag, m.is_rebuilding, m.page, m.has_flushed); }
 };
 
 // REQUIRES: `located` has copies.

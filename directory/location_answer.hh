@@ -57,7 +57,7 @@ struct Located {
 };
 
 // kNothing is the snapshot of an id that has no copies. kHidden is not for a subscriber: it tells a
-// holder with wire::kFeatureHiddenPuts that no answer shows this copy of its own.
+// holder that no answer shows this copy of its own.
 enum class ChangeKind : uint8_t { kAdded = 1, kChanged, kRemoved, kNothing, kHidden };
 
 // One change of what is known of an id. One node has at most one copy of it, and wrote at most one
@@ -79,7 +79,7 @@ struct NodeAnswer {
   NodeStatus status = NodeStatus::kUnknown;
   NodeInfo info;  // kUnknown: only the id
   NodeLoad load;
-  std::string release{};  // of its objd; empty if the node or the directory is too old to say
+  std::string release{};  // of its objd
 
   static auto fields(auto& m) {
     return std::tie(m.status, m.info, m.load.used_bytes, m.load.load, m.release);

@@ -39,7 +39,7 @@ struct Hello {
   bool has_puts = false;      // that no leader has confirmed
   bool was_admitted = false;  // this process, by any leader
   // The incarnation of the first process whose kept objects this one has, or has handed on. A
-  // crash begins a new life. It is 0 before release 0.5.
+  // crash begins a new life.
   uint64_t life = 0;
 
   static auto fields(auto& m) {
@@ -63,7 +63,7 @@ struct Flushed {
 };
 
 // The node has given up a copy that others read by ticket, or whose record may return after a
-// crash. A delete would not involve it. Without kFeatureClosing, it names no reader.
+// crash. A delete would not involve it.
 struct FlushWanted {
   NodeId reader = kNoNode;
   bool is_repeat = false;  // the next round asks the reader once more, and no delete waits for that
@@ -76,13 +76,6 @@ struct Open {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
-// From a node of release 0.2. The leader's echo confirms its puts up to this one.
-struct Ping {
-  Version last_put = 0;
-
-  static auto fields(auto& m) { return std::tie(m.last_put); }
-};
-
 struct Goodbye {
   bool is_leaving = false;  // for good
   bool has_lost = false;    // the last copies of kept objects end with it
@@ -91,7 +84,7 @@ struct Goodbye {
 };
 
 // The node is about to hand its objects over to a new process. The leader passes it on to all
-// members, and to that node too. It needs kFeatureRestarts.
+// members, and to that node too.
 struct Restarting {
   NodeId node = kNoNode;
 
@@ -132,17 +125,16 @@ struct Inherited {
   static auto fields(auto& m) { return std::tie(m.members, m.tombstones); }
 };
 
-using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye, Forget, Confirm,
+using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Goodbye, Forget, Confirm,
                               Inherited, Restarting, Open>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
 // The node forgets which members were absent.
 struct Welcome {
-  Version clock = 0;              // the leader's, after the Hello had arrived
-  bool answers_goodbyes = false;  // up to release 0.4, a leader answers only those that leave
+  Version clock = 0;  // the leader's, after the Hello had arrived
 
-  static auto fields(auto& m) { return std::tie(m.clock, m.answers_goodbyes); }
+  static auto fields(auto& m) { return std::tie(m.clock); }
 };
 
 // An absent member may hold deleted objects, so no node reads from it.
@@ -214,8 +206,8 @@ struct Stored {
   static auto fields(auto& m) { return std::tie(m.mark); }
 };
 
-using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Ping, Left, Forgotten,
-                            Confirmed, More, Owed, Restarting, Stored, Opened>;
+using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Left, Forgotten, Confirmed,
+                            More, Owed, Restarting, Stored, Opened>;
 
 }  // namespace membership
 }  // namespace obj::directory

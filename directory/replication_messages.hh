@@ -191,14 +191,13 @@ struct Order {
   bool may_drop = false;  // the pull may drop only copies that are not kept, as a put would
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
-  Version unused = 0;  // a node of release 0.2 would hide the puts below it
-  uint64_t bytes = 0;  // that the new copy takes
+  uint64_t bytes = 0;                            // that the new copy takes
   std::optional<directory::PutSource> source{};  // kKeepForPut
   bool is_urgent = false;                        // the object is kept, and its node stops
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms, m.unused,
-                    m.bytes, m.source, m.is_urgent);
+    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms, m.bytes,
+                    m.source, m.is_urgent);
   }
 };
 
@@ -214,7 +213,6 @@ struct Answer {
   std::string why{};       // kCopyFailed: what that node has said
   bool may_pass = false;   // a stop's shortage: a further node may take copies soon
 
-  // A node or leader before release 0.4 gives none.
   std::string cause() const { return why.empty() ? "see its log" : why; }
   static auto fields(auto& m) {
     return std::tie(m.id, m.origin, m.purpose, m.code, m.wanted, m.possible, m.node, m.is_copied,

@@ -97,7 +97,7 @@ struct ScopeStoreError {
 };
 
 // Asks whether the scope may have a member on a node that is not lost. The leader sends it back
-// with the answer, and asks no node. It needs kFeatureScopeLives.
+// with the answer, and asks no node.
 struct ScopeLife {
   ScopeId id = kNoScope;
   bool has_member = false;

@@ -18,7 +18,7 @@ void ScopeRecord::take_newer_settings(const ScopeRecord& other) {
   grace_ms = std::max(grace_ms, other.grace_ms);
   lasting = std::max(lasting, other.lasting);
   quota_bytes = std::max(quota_bytes, other.quota_bytes);
-  if (owner == kNoUser) owner = other.owner;  // an earlier release drops it
+  if (owner == kNoUser) owner = other.owner;  // a stored record may lack it
 }
 
 void ScopeRecord::clear_settings_up_to(Version version) {

@@ -81,15 +81,14 @@ class TopicBatch {
 
 // ---- the topics that have a single message ------------------------------------------------------
 
-// The message of Topic::kRoom. A directory sends it to every node; one that does not know the topic
-// skips it.
+// The message of Topic::kRoom. A directory sends it to every node.
 struct RoomNotice {
   Pressure pressure = Pressure::kNone;
   // Set while the table has enough cache objects. Only those go then, from the nodes whose coldest
   // one has been unused for so long.
   std::optional<uint64_t> cache_age_ns{};
   uint32_t allowance = 0;  // with that and kFull: the puts that a node without any may still take
-  // The objects that each node with cold ones should drop. 0: the directory takes no RoomAnswer.
+  // The objects that each node with cold ones should drop.
   uint32_t quota = 0;
   uint64_t age_ns = 0;  // as cache_age_ns when that is not set, for all objects that may be dropped
 

@@ -22,16 +22,14 @@ struct Guest {
   bool is_kept = false;
   bool is_cache = false;
   bool has_disk = false;  // it displaces nothing, for example because its node can spill it
-  // A node of release 0.3 stops, so the object may use the share of the host's own clients.
-  bool is_rescued = false;
   ScopeId scope = kNoScope;
   uint64_t quota_bytes = 0;  // of its scope, which the host may not know; 0: none
-  uint32_t giver = 0;        // 0: a node before release 0.4
+  uint32_t giver = 0;
 
   [[nodiscard]] bool is_valid() const { return std::max(bytes, age_ns) <= kPoolValueMax; }
   static auto fields(auto& m) {
-    return std::tie(m.bytes, m.age_ns, m.is_kept, m.is_cache, m.has_disk, m.is_rescued, m.scope,
-                    m.quota_bytes, m.giver);
+    return std::tie(m.bytes, m.age_ns, m.is_kept, m.is_cache, m.has_disk, m.scope, m.quota_bytes,
+                    m.giver);
   }
 };
 
@@ -47,17 +45,12 @@ struct Victims {
 // What a node offers to guests.
 struct Vacancy {
   uint64_t free_bytes = 0;
-  uint64_t kept_bytes = 0;    // that kept guests may take
-  uint64_t rescue_bytes = 0;  // the same for rescued ones
-  Victims clean{};            // cache objects, and copies of other nodes' objects
+  uint64_t kept_bytes = 0;  // that kept guests may take
+  Victims clean{};          // cache objects, and copies of other nodes' objects
   Victims plain{};
 
-  [[nodiscard]] bool is_valid() const {
-    return std::max({free_bytes, kept_bytes, rescue_bytes}) <= kPoolValueMax;
-  }
-  static auto fields(auto& m) {
-    return std::tie(m.free_bytes, m.kept_bytes, m.rescue_bytes, m.clean, m.plain);
-  }
+  [[nodiscard]] bool is_valid() const { return std::max(free_bytes, kept_bytes) <= kPoolValueMax; }
+  static auto fields(auto& m) { return std::tie(m.free_bytes, m.kept_bytes, m.clean, m.plain); }
 };
 
 // The vacancy after `elapsed_ns` in which the node has done nothing.
@@ -74,7 +67,7 @@ struct Vacancy {
     return Victims{std::max(x.bytes, y.bytes), std::max(x.age_ns, y.age_ns)};
   };
   return {std::max(a.free_bytes, b.free_bytes), std::max(a.kept_bytes, b.kept_bytes),
-          std::max(a.rescue_bytes, b.rescue_bytes), best(a.clean, b.clean), best(a.plain, b.plain)};
+          best(a.clean, b.clean), best(a.plain, b.plain)};
 }
 
 // The age of the coldest object that the guest could displace by its retention. 0: there is none.
@@ -90,8 +83,7 @@ enum class Fit : uint8_t { kNone, kDisplacing, kFree };
 [[nodiscard]] inline Fit fit_of(const Vacancy& vacancy, const Guest& guest) {
   // A victim must be older by this part, or equally busy nodes would trade objects for nothing.
   constexpr uint64_t kAgeMargin = 8;
-  const uint64_t kept_bytes = guest.is_rescued ? vacancy.rescue_bytes : vacancy.kept_bytes;
-  if (guest.is_kept && guest.bytes > kept_bytes) return Fit::kNone;
+  if (guest.is_kept && guest.bytes > vacancy.kept_bytes) return Fit::kNone;
   if (guest.bytes <= vacancy.free_bytes) return Fit::kFree;
   if (guest.has_disk) return Fit::kNone;
   const bool is_warmer = guest.age_ns + guest.age_ns / kAgeMargin < victim_age_ns(vacancy, guest);

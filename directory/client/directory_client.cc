@@ -547,9 +547,8 @@ void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&&
 void DirectoryClient::send_questions() {
   while (batches_.can_send() && connected()) {
     const auto ids = batches_.take_next(++last_cookie_);
-    const bool is_brief = (asked_->link().directory_features() & wire::kFeatureBriefLookups) != 0;
-    const wire::Type type = is_brief ? wire::Type::kBriefLookup : wire::Type::kLookup;
-    asked_->link().send(wire::encode_records<ObjectId>(writer_, type, last_cookie_, ids));
+    asked_->link().send(
+        wire::encode_records<ObjectId>(writer_, wire::Type::kBriefLookup, last_cookie_, ids));
   }
   send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
     return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
@@ -612,24 +611,8 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
                           (std::holds_alternative<wire::Subscribed>(*message) ||
                            std::holds_alternative<wire::Changes>(*message));
   if (is_routine) return;
-  if (message && (std::holds_alternative<wire::Registered>(*message) ||
-                  std::holds_alternative<wire::ClusterFeatures>(*message))) {
-    review_gates();
-  }
   review();
   tell_owner();
-}
-
-// The leader knows the members, but only a node knows all directories.
-void DirectoryClient::review_gates() {
-  const auto has_gate = [](const auto& replica) { return replica->link().has_gate(); };
-  const auto announces = [this](const auto& replica) {
-    return (replica->link().cluster_features() & wire::kFeatureGate) != 0 && leads(*replica);
-  };
-  if (!std::ranges::all_of(replicas_, has_gate) || std::ranges::none_of(replicas_, announces))
-    return;
-  options_.on_all_gated();
-  for (const auto& replica : replicas_) replica->link().tell_all_gated();
 }
 
 bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
@@ -652,9 +635,7 @@ bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
 }
 
 bool DirectoryClient::take(Replica& from, const wire::Reported& message) {
-  if (&from == asked_ && (leader_features() & wire::kFeatureHiddenPuts) != 0) {
-    owner_.on_acknowledged(from.batch_of(message));
-  }
+  if (&from == asked_ && has_leader()) owner_.on_acknowledged(from.batch_of(message));
   if (!from.take(message)) return false;
   if (&from != asked_) return true;  // those that are not asked need not tell of it, too
   confirm_puts();
@@ -713,17 +694,7 @@ bool DirectoryClient::take(const wire::Changes& message) {
     }
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
-    const Located* news = subscriptions_.apply(change);
-    // A directory without kFeatureReplace tells of a put's removal before the put that it uncovers.
-    if (news != nullptr && news->copies.empty() && i + 1 < message.changes.size()) {
-      const LocationChange next = message.changes[i + 1];
-      if (next.id == change.id && next.kind == ChangeKind::kAdded && !next.first) {
-        i++;
-        const bool is_news = subscriptions_.apply(next) != nullptr;
-        locations_->on_locations(change.id, {});
-        news = is_news ? subscriptions_.located(change.id) : nullptr;
-      }
-    }
+    const Located* const news = subscriptions_.apply(change);
     if (news == nullptr || (is_deleting(change.id) && !news->copies.empty())) continue;
     locations_->on_locations(change.id, *news);
   }

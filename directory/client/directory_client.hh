@@ -45,8 +45,6 @@ struct DirectoryClientOptions {
   NodeInfo node;                          // this node; another incarnation after each start
   size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
   size_t questions_max = 1u << 20;        // lookups and node queries, each
-  // It is called again and again while all nodes and directories have wire::kFeatureGate.
-  std::function<void()> on_all_gated = [] {};
 };
 
 // A directory, for people.
@@ -259,14 +257,6 @@ class DirectoryClient : public MessageHandler {
   bool is_listing() const { return !connected() || asked_->is_listing(); }
   // The queried directory leads.
   bool has_leader() const { return connected() && leads(*asked_); }
-  // For what concerns only this node and the leader.
-  uint64_t leader_features() const {
-    return has_leader() ? asked_->link().directory_features() : 0;
-  }
-  // There is a leader, and it is of a release without this feature.
-  bool leader_lacks(uint64_t feature) const {
-    return has_leader() && (leader_features() & feature) == 0;
-  }
   std::optional<Epoch> epoch() const {
     return has_leader() ? std::optional(asked_->epoch()) : std::nullopt;
   }
@@ -283,8 +273,6 @@ class DirectoryClient : public MessageHandler {
   // None of them has an inventory under way, or much else to be told: there may be more.
   bool may_report_much() const;
   bool connected() const { return asked_ != nullptr && asked_->link().ready(); }
-  // The feature bits that all nodes and the queried directory have. A node uses no others.
-  uint64_t cluster_features() const { return connected() ? asked_->link().cluster_features() : 0; }
   // Why it is not connected, as far as is known.
   const std::optional<Error>& trouble() const;
   std::vector<ReplicaStatus> replicas() const;
@@ -356,12 +344,10 @@ class DirectoryClient : public MessageHandler {
   bool take(Replica& from, const wire::Reported& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
   bool take(Replica& from, const wire::TopicMessage& message);
-  void review_gates();
-  static bool take(Replica& from, const wire::ClusterFeatures& message) {
-    from.link().on_cluster_features(message);
+  static bool take(Replica& from, const wire::StoreTrouble& message) {
+    from.link().on_store_trouble(message.text);
     return true;
   }
-  static bool take(Replica& /*from*/, const wire::Unknown& /*message*/) { return true; }
   // All else answers a question.
   template <class Answer>
   bool take(Replica& from, const Answer& answer) {

@@ -35,8 +35,8 @@ class DirectoryClientOwner {
   virtual void on_conflict(const ObjectId& id) = 0;
 
   // The next three must not call the client.
-  // A leader with wire::kFeatureHiddenPuts has applied these reports. It shows their copies, except
-  // for those that on_hidden() has named.
+  // The leader has applied these reports. It shows their copies, except for those that on_hidden()
+  // has named.
   virtual void on_acknowledged(std::span<const CopyReport> /*reports*/) {}
   virtual void on_hidden(const ObjectId& /*id*/, const Copy& /*copy*/) {}
   // It is called before the leader hears that this node knows.

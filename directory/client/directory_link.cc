@@ -79,7 +79,7 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   OBJ_CHECK(state_ == State::kDialling);
   now_ns_ = now_ns;
   state_ = State::kRegistering;
-  send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol,
+  send(wire::encode_register(writer_, node_, options_.is_first,
                              options_.seen != nullptr ? *options_.seen : SeenStoreState(),
                              OBJD_VERSION, accepted_));
 }
@@ -90,15 +90,8 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
     fail({ErrorCode::kInvalid, 0, "directory: registered out of turn"});
     return false;
   }
-  const auto common = in_common(options_.protocol, answer.protocol);
-  switch (common ? answer.status : wire::RegisterStatus::kNoCommonVersion) {
+  switch (answer.status) {
     case wire::RegisterStatus::kAccepted: break;
-    case wire::RegisterStatus::kNoCommonVersion:
-      fail({ErrorCode::kVersion, 0,
-            answer.protocol.newest < options_.protocol.oldest
-                ? "directory: its release is too old for this node; upgrade the directory"
-                : "directory: its release is too new for this node; upgrade this node"});
-      return false;
     case wire::RegisterStatus::kOldIncarnation: refuse_as_outdated(); return false;
     case wire::RegisterStatus::kLimit:
       fail({ErrorCode::kLimit, 0, "directory: too many nodes"});
@@ -112,11 +105,9 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
       return false;
   }
   state_ = State::kReady;
-  common_ = *common;
   accepted_ = answer.accepted;
-  cluster_features_ = answer.cluster_features;
   store_trouble_.clear();
-  said_outdated_ = has_told_gated_ = false;
+  said_outdated_ = false;
   heard_ns_ = now_ns;
   beat_every_ns_ = std::max<uint64_t>(to_ns(answer.lease_ms) / 4, 1'000'000);
   next_beat_ns_ = now_ns + beat_every_ns_;
@@ -126,11 +117,6 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   log::info("directory_ready",
             {{"address", address_}, {"epoch", answer.started}, {"leads", answer.epoch.store != 0}});
   return true;
-}
-
-void DirectoryLink::tell_all_gated() {
-  if (!ready() || std::exchange(has_told_gated_, true)) return;
-  send(wire::encode_cluster_features(writer_, wire::kFeatureGate));
 }
 
 void DirectoryLink::on_down(const Error& why, uint64_t now_ns) {
@@ -186,14 +172,10 @@ void DirectoryLink::begin_anew() {
   redial_at_ns_ = now_ns_;
 }
 
-// Only a directory of a release before 0.5 refuses a process that it has never accepted.
 void DirectoryLink::refuse_as_outdated() {
   const char* const why =
-      accepted_ == Version{0}
-          ? "directory: its release refuses a node whose clock was set back; upgrade or restart "
-            "the directory, unless another node has the same node_id"
-          : "directory: a later process with this node_id has taken the place of this one; stop "
-            "this one, or give it a node_id of its own";
+      "directory: a later process with this node_id has taken the place of this one; stop "
+      "this one, or give it a node_id of its own";
   if (!std::exchange(said_outdated_, true)) {
     log::error("directory_refuses_node",
                {{"node", node_.node.node}, {"incarnation", node_.node.incarnation}, {"why", why}});

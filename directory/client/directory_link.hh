@@ -32,7 +32,6 @@ struct LinkOptions {
   uint32_t redial_most_ms = 2000;
   // The node's. Each message carries its time, and it observes the directories'. Null: none.
   VersionClock* clock = nullptr;
-  Protocol protocol = wire::kDirectoryProtocol;
   bool is_first = true;                  // of the node's list
   const SeenStoreState* seen = nullptr;  // for each Register; null: nothing
 };
@@ -59,25 +58,15 @@ class DirectoryLink {
   void on_heard(uint64_t now_ns) { heard_ns_ = now_ns; }
   // False: refused, or out of turn; the link is down.
   bool on_registered(const wire::Registered& answer, uint64_t now_ns);
-  void on_cluster_features(const wire::ClusterFeatures& message) {
-    cluster_features_ = message.features;
-    store_trouble_ = message.trouble;
-  }
+  void on_store_trouble(const std::string& text) { store_trouble_ = text; }
   // Why the directory cannot use its decision store, as it said on this connection or the last.
   const std::string& store_trouble() const { return store_trouble_; }
-  // Those that all nodes and this directory have.
-  uint64_t directory_features() const { return ready() ? common_.features : 0; }
-  uint64_t cluster_features() const { return ready() ? cluster_features_ & common_.features : 0; }
-  // As of this connection or the last.
-  bool has_gate() const { return (common_.features & wire::kFeatureGate) != 0; }
-  // Tells the directory, once for each connection, that all nodes and directories have a gate.
-  void tell_all_gated();
   void on_down(const Error& why, uint64_t now_ns);
 
   // Queues a message. If that fails, the link is down. REQUIRES: is up.
   void send(std::span<const std::byte> message);
-  // The messages between these two calls travel as one, if the directory can take that.
-  void begin_bundle() { is_bundling_ = (directory_features() & wire::kFeatureBundles) != 0; }
+  // The messages between these two calls travel as one.
+  void begin_bundle() { is_bundling_ = ready(); }
   void end_bundle();
   // Hangs up and dials again after the delay.
   void fail(const Error& why);
@@ -119,14 +108,11 @@ class DirectoryLink {
   const NodeInfo node_;
   const uint64_t began_ns_;
 
-  std::optional<Version> accepted_ = 0;  // see wire::Register
-  Protocol common_;                      // with the directory
-  uint64_t cluster_features_ = 0;
+  Version accepted_ = 0;  // see wire::Register
   std::string store_trouble_;
   State state_ = State::kDown;
   PeerId peer_ = 0;  // unless down
   bool lost_ = false;
-  bool has_told_gated_ = false;
   bool said_outdated_ = false;  // once for each refusal after it was ready
   std::optional<Error> trouble_;
   std::string told_;                      // the refusal that was logged last

@@ -62,19 +62,11 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       MemberService::Events{
           .on_unlinked = [this](NodeId node,
                                 const auto& orders) { deletes_->on_unlinked(node, orders); },
-          .on_added =
-              [this](NodeId node) {
-                if (!features_.contains(node)) set_features(node, 0);
-              },
           .on_removed =
               [this](NodeId node) {
                 each_service(
                     [node](DirectoryService& service) { service.on_member_removed(node); });
-                set_features(node, std::nullopt);
-                announce_features();
               },
-          .features_of =
-              [this](NodeId node) { return features_.contains(node) ? features_.at(node) : 0; },
           .is_accounted_for =
               [this](NodeId node) {
                 return losses_->missing().has_stored_all_of(node) &&
@@ -95,8 +87,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   commits_ = std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members,
                                          *deletes_, losses_->missing());
   rivals_ = std::make_unique<RivalPuts>(state_, *deletes_);
-  auto& claims = add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_,
-                                           *commits_, *rivals_);
+  auto& claims =
+      add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_, *commits_);
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
@@ -131,10 +123,6 @@ void DirectoryServer::begin_epoch() {
   }
   state_.history().on_epoch();
   members_->on_epoch();
-  // An absent member counts, because it may return with its release.
-  features_.clear();
-  nodes_by_features_.clear();
-  for (const auto& [id, member] : state_.members().all()) set_features(id, member.record.features);
   each_service([&](DirectoryService& service) {
     if (&service != members_) service.on_epoch();
   });
@@ -152,10 +140,7 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
   if (state_.decisions().has_changes()) state_.history().add_mark(state_.clock());
   if (state_.decisions().commit()) work++;
-  if (now_ns >= trouble_ns_) {
-    announce_trouble();
-    if (close_gate_) announce_features();
-  }
+  if (now_ns >= trouble_ns_) announce_trouble();
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -227,29 +212,6 @@ void DirectoryServer::tell_disconnected(NodeId node) {
   const std::optional<PeerId> peer = state_.peer_of(node);
   if (peer && find(*peer) != nullptr) return;
   each_service([node](DirectoryService& service) { service.on_disconnected(node); });
-  if (!state_.members().is_member(node)) set_features(node, std::nullopt);
-  announce_features();
-}
-
-// Without `features`, the node no longer counts.
-void DirectoryServer::set_features(NodeId node, std::optional<uint64_t> features) {
-  if (const auto known = features_.extract(node); !known.empty()) {
-    if (--nodes_by_features_.at(known.mapped()) == 0) nodes_by_features_.erase(known.mapped());
-  }
-  if (!features) return;
-  features_[node] = *features;
-  nodes_by_features_[*features]++;
-}
-
-void DirectoryServer::announce_features() {
-  uint64_t all = features_.empty() ? 0 : UINT64_MAX;
-  for (const auto& [features, nodes] : nodes_by_features_) all &= features;
-  // An old node that this leader has not met yet gets the loss timeout to join.
-  all_gated_ns_ =
-      (all & wire::kFeatureGate) != 0 ? std::min(all_gated_ns_, stepped_ns_) : kForeverNs;
-  if (stepped_ns_ - all_gated_ns_ < to_ns(options_.loss_timeout_ms)) all &= ~wire::kFeatureGate;
-  if (std::exchange(cluster_features_, all) == all) return;
-  for (auto& [id, peer] : peers_) tell_features(peer);
 }
 
 // A node without a leader repeats it in its errors, and so does `objctl doctor`.
@@ -259,12 +221,12 @@ void DirectoryServer::announce_trouble() {
   const std::string trouble = state_.decisions().store().error().substr(0, kDecisionBytesMax);
   if (std::exchange(trouble_, trouble) == trouble) return;
   if (!trouble.empty()) last_trouble_ = trouble;
-  for (auto& [id, peer] : peers_) tell_features(peer);
+  for (auto& [id, peer] : peers_) tell_trouble(peer);
 }
 
-void DirectoryServer::tell_features(Peer& peer) {
+void DirectoryServer::tell_trouble(Peer& peer) {
   if (!peer.is_node()) return;
-  reply(peer, wire::encode_cluster_features(topic_writer_, cluster_features_, trouble_));
+  reply(peer, wire::encode_store_trouble(topic_writer_, trouble_));
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {
@@ -282,11 +244,7 @@ void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
 }
 
 void DirectoryServer::on_hidden(PeerId holder, const LocationChange& change) {
-  const auto features = features_.find(change.location.node.node);
-  if (state_.is_leading() && features != features_.end() &&
-      (features->second & wire::kFeatureHiddenPuts) != 0) {
-    add_news(holder, wire::Type::kChanges, change);
-  }
+  if (state_.is_leading()) add_news(holder, wire::Type::kChanges, change);
 }
 
 void DirectoryServer::on_expelled(PeerId id, const char* why) {
@@ -368,15 +326,6 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
-  if (!in_common(wire::kDirectoryProtocol, message.protocol)) {
-    reply(peer,
-          wire::encode_registered(writer_, {.status = wire::RegisterStatus::kNoCommonVersion}));
-    drop(peer,
-         {ErrorCode::kVersion, 0,
-          "the node's release is too old or too new for this directory; upgrade the older one"},
-         level_of_refusal(message.info.node.node, ErrorCode::kVersion));
-    return true;
-  }
   const auto registration = state_.register_node(peer.id, message.info, message.is_first,
                                                  message.release, message.accepted);
   wire::Registered answer{.started = started_,
@@ -385,11 +334,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
                           .status = wire::RegisterStatus::kAccepted,
                           .inventory_needed = false,
                           .is_elected = state_.decisions().store().is_elected()};
-  if (close_gate_) answer.protocol.features |= wire::kFeatureGate;
   if (registration) {
-    set_features(message.info.node.node, message.protocol.features);
-    announce_features();
-    answer.cluster_features = cluster_features_;
     peer.node = message.info.node.node;
     answer.accepted = registration->accepted;
     answer.applied_sequence = registration->applied_sequence;
@@ -415,7 +360,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
     drop(peer, why, level_of_refusal(message.info.node.node, why.code));
     return true;
   }
-  if (!trouble_.empty()) tell_features(peer);
+  if (!trouble_.empty()) tell_trouble(peer);
   each_service([&](DirectoryService& service) { service.on_connected(message.info.node); });
   return true;
 }
@@ -442,12 +387,6 @@ log::Level DirectoryServer::level_of_refusal(NodeId node, ErrorCode why) {
 bool DirectoryServer::take(Peer& peer, const wire::Heartbeat& message) {
   const auto done = state_.heartbeat(peer.id, message.load);
   if (!done) drop(peer, done.error());
-  return true;
-}
-
-bool DirectoryServer::take(Peer& peer, const wire::ClusterFeatures& message) {
-  if (!close_gate_ || !peer.is_node()) return take<wire::ClusterFeatures>(peer, message);
-  if ((message.features & wire::kFeatureGate) != 0) close_gate_();
   return true;
 }
 

@@ -9,10 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
-#include <functional>
-#include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -56,9 +53,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   uint64_t next_step_ns() const;
   // Something other than reports and heartbeats has come since the last call.
   bool take_asked() { return std::exchange(is_asked_, false); }
-
-  // This directory has a gate, and `close` closes it to old peers. Call it before the first step.
-  void offer_gate(std::function<void()> close) { close_gate_ = std::move(close); }
 
   const DirectoryState& state() const { return state_; }
   DirectoryState& state() { return state_; }
@@ -106,11 +100,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void each_service(Call&& call);
   void begin_epoch();
   void tell_disconnected(NodeId node);
-  void set_features(NodeId node, std::optional<uint64_t> features);
-  void announce_features();
   void announce_trouble();
   bool is_listed(const NodeAnswer& node) const;
-  void tell_features(Peer& peer);
+  void tell_trouble(Peer& peer);
   bool check_store(const wire::Register& message);
 
   Peer* find(PeerId id);
@@ -133,8 +125,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
   bool take(Peer& peer, const wire::TopicMessage& message);
-  bool take(Peer& peer, const wire::ClusterFeatures& message);
-  static bool take(Peer& /*peer*/, const wire::Unknown& /*message*/) { return true; }
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
@@ -169,14 +159,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::unique_ptr<RivalPuts> rivals_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
-  std::map<NodeId, uint64_t> features_;  // of connected nodes and of members
-  std::map<uint64_t, size_t> nodes_by_features_;
-  uint64_t cluster_features_ = 0;  // as last announced
-  std::string trouble_;            // the same, of the decision store
-  uint64_t trouble_ns_ = 0;        // when to look at that again
+  std::string trouble_;      // of the decision store, as last announced
+  uint64_t trouble_ns_ = 0;  // when to look at that again
   std::string last_trouble_;
-  std::function<void()> close_gate_;
-  uint64_t all_gated_ns_ = kForeverNs;  // since when all nodes have kFeatureGate
   uint64_t requests_ = 0;
   uint64_t busy_ns_ = 0;
 

@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "directory/wire/layout.hh"
-
 namespace obj::directory {
 namespace {
 
@@ -35,7 +33,6 @@ bool FlushRounds::close(NodeId node, const Members::Entry& entry, uint64_t now_n
   const auto opened = opened_ns_.find(node);
   if (opened == opened_ns_.end() || now_ns < opened->second + kOpenNsMin) return false;
   if (entry.stage != MemberStage::kPresent) return false;
-  if ((entry.record.features & wire::kFeatureClosing) == 0) return false;
   opened_ns_.erase(opened);
   return true;
 }

@@ -141,20 +141,18 @@ void KeptFolders::on_epoch() {
   has_undated_ = true;
 }
 
-void KeptFolders::on_hello(NodeId node, uint64_t life, bool has_stopped) {
+void KeptFolders::on_hello(NodeId node, uint64_t life) {
   Holder& holder = holders_[node];
   Record& record = holder.record;
-  holder.life = life != 0 ? life : state_.node(node).info.node.incarnation;
+  holder.life = life;
   if (!holder.is_unheard() || record.life == holder.life) return;
   record.life = holder.life;
-  if (life != 0 || !has_stopped) {
-    log::warn("listing_gap", {{"node", node},
-                              {"note", "it has crashed, and no directory knows what it held"},
-                              {"mend", "`objctl doctor` names the folders that may lack files"}});
-    for (const std::string& folder : record.held.names) record.crashed.add(folder);
-    record.crashed.since = record.held.since;
-    record.held = {};
-  }
+  log::warn("listing_gap", {{"node", node},
+                            {"note", "it has crashed, and no directory knows what it held"},
+                            {"mend", "`objctl doctor` names the folders that may lack files"}});
+  for (const std::string& folder : record.held.names) record.crashed.add(folder);
+  record.crashed.since = record.held.since;
+  record.held = {};
   store(node, holder);
 }
 

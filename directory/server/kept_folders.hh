@@ -34,8 +34,8 @@ class KeptFolders : private ObjectObserver {
   // ---- from the members; these need an epoch ---------------------------------------------------
 
   void on_epoch();
-  // `life` is that of membership::Hello. `has_stopped` stands in for it before release 0.5.
-  void on_hello(NodeId node, uint64_t life, bool has_stopped);
+  // `life` is that of membership::Hello.
+  void on_hello(NodeId node, uint64_t life);
   // The table has all of the member's copies, so this leader will see their loss.
   void on_listed(NodeId node);
   // The member has left, and has taken no kept object with it.

@@ -8,7 +8,6 @@
 #include "base/fields.hh"
 #include "base/log.hh"
 #include "base/memory_limit.hh"
-#include "directory/wire/layout.hh"
 
 namespace obj::directory {
 namespace {
@@ -74,7 +73,6 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
   removals_.set_cursor(node, record.owes_log ? std::optional(record.log_cursor) : std::nullopt);
   state_.set_known_absentee(node, record.is_absent && entry.are_copies_known);
   may_lack_cursors_ = true;
-  if (is_new) events_.on_added(node);
   return stored;
 }
 
@@ -207,7 +205,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
   const Members::Entry* const known = members_.find(from);
-  folders_.on_hello(from, hello.life, known != nullptr && known->record.has_stopped);
+  folders_.on_hello(from, hello.life);
   const bool has_stayed = hello.was_admitted && known != nullptr && !known->record.is_lost;
   const bool may_start_cluster = !has_stayed && !members_.hears_those_who_stay();
   const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
@@ -232,14 +230,13 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     entry.stage = MemberStage::kOwing;
     entry.is_stopping = entry.record.has_stopped = false;
     entry.joined_at = state_.clock().now();
-    entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
     if (has_missed) entry.record.is_written_off = true;
   });
-  queues_.open(from, (events_.features_of(from) & wire::kFeatureDeleteRuns) != 0);
+  queues_.open(from);
   rounds_.open(from, state_.now_ns());
   link.notices_told = notices_.size();
-  tell(from, membership::Welcome{members_.find(from)->joined_at, true});
+  tell(from, membership::Welcome{members_.find(from)->joined_at});
   tell(from, membership::Owed{told_owed_});
   for (const NodeId node : members_.absent()) tell(from, membership::Absence{node, true});
   // One that is only cut off still serves what has been deleted since.
@@ -251,7 +248,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   link.needs_record = link.needs_record || is_new || members_.find(from)->record.is_written_off;
   link.orders = queues_.find(from)->end();
   link.change = std::max({link.change, change, voided});
-  link.ping = link.applied = 0;
+  link.applied = 0;
   link.moved_ns = state_.now_ns();
   pending_.insert(from);
   count_unaccounted();
@@ -418,11 +415,6 @@ bool MemberService::advance(NodeId node, Link& link) {
     if (awaits_store(link)) return false;
   }
   if (entry.stage == MemberStage::kClearing) admit(node, link);
-  if (entry.stage != MemberStage::kPresent || link.ping == 0) return true;
-  // The echo must not overtake an order that is older than the puts that it confirms.
-  if (queue.has_unsent()) return false;
-  link.heard_of = removals_.last_number();
-  tell(node, membership::Ping{std::exchange(link.ping, 0)});
   return true;
 }
 
@@ -482,17 +474,11 @@ void MemberService::take(NodeId from, const membership::FlushWanted& wanted) {
   if (wanted.is_repeat) return;
   owes_round_ = true;
   rounds_.include(from);
-  if ((members_.find(from)->record.features & wire::kFeatureClosing) == 0) rounds_.include_all();
 }
 
 void MemberService::take(NodeId from, const membership::Open& /*open*/) {
   rounds_.open(from, state_.now_ns());
   tell(from, membership::Opened{});
-}
-
-void MemberService::take(NodeId from, const membership::Ping& ping) {
-  links_.at(from).ping = ping.last_put;
-  pending_.insert(from);
 }
 
 void MemberService::on_refused(NodeId node) {
@@ -589,15 +575,13 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
   replies_.push_back({from, answer, change});
 }
 
-// The record makes it doubt all its objects if it returns, also without its journal. A leader of
-// release 0.4 takes it for a member that is lost and written off.
+// The record makes it doubt all its objects if it returns, also without its journal.
 uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
   if (is_forgotten) folders_.forget(node);
   return remove(node, MemberRecord{.node = node,
                                    .is_absent = true,
                                    .is_lost = true,
                                    .is_written_off = true,
-                                   .features = members_.find(node)->record.features,
                                    .former_since = state_.clock().stamp(),
                                    .is_forgotten = is_forgotten});
 }

@@ -34,10 +34,7 @@ class MemberService : public DirectoryService {
   struct Events {
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
-    std::function<void(NodeId)> on_added;
     std::function<void(NodeId)> on_removed;
-    // Returns the protocol features of a registered node.
-    std::function<uint64_t(NodeId)> features_of;
     KeptFolders::IsAccountedFor is_accounted_for;
   };
 
@@ -135,7 +132,6 @@ class MemberService : public DirectoryService {
     uint64_t change = 0;           // of the store that must be durable for its next stage
     uint64_t commit_change = 0;    // the last one that settle_committed() has made
     uint64_t heard_of = 0;         // the last of the recent removals that needs no repeating
-    Version ping = 0;              // that waits for its echo
     size_t notices_told = 0;       // bytes of notices_
     // For noticing that it makes no progress.
     uint64_t applied = 0;
@@ -154,7 +150,6 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::Flushed& flushed);
   void take(NodeId from, const membership::FlushWanted& wanted);
   void take(NodeId from, const membership::Open& open);
-  void take(NodeId from, const membership::Ping& ping);
   void take(NodeId from, const membership::Goodbye& goodbye);
   void take(NodeId from, const membership::Restarting& restarting);
   void take(NodeId from, const membership::Forget& forget);

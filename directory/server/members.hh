@@ -35,7 +35,7 @@ struct MemberRecord {
   bool is_lost = false;         // it no longer counts in majorities
   bool is_written_off = false;  // no removals are stored for it
   bool owes_log = false;        // the removals in the shared log, from the number `log_cursor` on
-  uint64_t features = 0;        // of kDirectoryProtocol, when it last joined
+  uint64_t unused = 0;          // keeps the places of the stored fields
   uint64_t log_cursor = 0;
   bool has_stopped = false;   // it has said goodbye, and those who stay may outvote it
   uint64_t retained_ms = 0;   // how much of tombstone_retention_s has passed
@@ -44,7 +44,7 @@ struct MemberRecord {
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
-    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.features,
+    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.unused,
                     m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;

@@ -98,9 +98,7 @@ bool NameService::can_flush_for(NodeId node) const {
 void NameService::answer(NodeId node, const ListRequest& request, uint64_t round) {
   ListAnswer reply{.tag = request.tag,
                    .is_rebuilding = state_.holdings().may_miss_any(),
-                   .knows_delimiters = true,
-                   .has_flushed = round != 0,
-                   .knows_gaps = true};
+                   .has_flushed = round != 0};
   const bool can_tell = can_tell_gaps(request.query);
   if (!reply.is_rebuilding) reply.page = page_of(request.query);
   if (!can_tell) reply.page.gaps |= kGapUnknown;

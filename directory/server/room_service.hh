@@ -6,9 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <span>
-#include <utility>
 
 #include "base/fields.hh"
 #include "base/log.hh"
@@ -41,11 +39,11 @@ class RoomService : public DirectoryService, private ObjectObserver {
     if (answer && node != connected_.end()) node->second = Heard{*answer, state_.now_ns()};
     return answer.has_value();
   }
-  // The first answer shows that the node gives any, however late a later one is.
+  // The answer to this notice says how old the objects are that the node brings along.
   void on_connected(const NodeRef& node) override {
-    connected_[node.node].reset();
+    connected_[node.node] = Heard{{}, state_.now_ns()};
     if (state_.options().memory_limit == nullptr) return;
-    nodes_.send(node.node, Topic::kRoom, encode_record(RoomNotice{.quota = 1}).bytes());
+    nodes_.send(node.node, Topic::kRoom, encode_record(RoomNotice{}).bytes());
   }
   void on_disconnected(NodeId node) override { connected_.erase(node); }
   void step(uint64_t now_ns) override {
@@ -59,7 +57,7 @@ class RoomService : public DirectoryService, private ObjectObserver {
     if (pressure == told_ && now_ns < repeat_at_ns_) return;
     told_ = pressure;
     repeat_at_ns_ = pressure == Pressure::kNone ? kForeverNs : now_ns + kRepeatNs;
-    if (pressure != Pressure::kNone && now_ns >= aged_ns_ + kRepeatNs) on_pressure(now_ns);
+    if (pressure != Pressure::kNone) warn();
     const ByteWriter notice = encode_record(notice_of(pressure, now_ns));
     for (const auto& [node, heard] : connected_) nodes_.send(node, Topic::kRoom, notice.bytes());
   }
@@ -88,11 +86,7 @@ class RoomService : public DirectoryService, private ObjectObserver {
     if (change.kind == ChangeKind::kRemoved) cache_copies_--;
   }
 
-  // Older nodes give no answer, so their age is searched for by halving. After a
-  // pause, the search starts a step above where it has ended.
-  void on_pressure(uint64_t now_ns) {
-    const uint64_t pause_ns = now_ns - std::exchange(aged_ns_, now_ns);
-    age_ns_ = pause_ns > 2 * kRepeatNs ? std::min(2 * age_ns_ + pause_ns, now_ns) : age_ns_ / 2;
+  void warn() const {
     log::remind(
         log::Level::kWarn, "directory_memory_limit_reached",
         {{"limit_bytes", state_.options().memory_limit->limit_bytes()},
@@ -103,11 +97,9 @@ class RoomService : public DirectoryService, private ObjectObserver {
 
   // Three quarters of the greatest age that the node's objects can have by now. A node that is slow
   // to answer thus keeps the others from dropping warmer objects in its place.
-  [[nodiscard]] uint64_t age_for(const std::optional<Heard>& heard, bool is_cache,
-                                 uint64_t now_ns) const {
-    if (!heard) return age_ns_;
-    const uint64_t age_ns = is_cache ? heard->answer.cache_age_ns : heard->answer.age_ns;
-    return (age_ns / 4 + (now_ns - std::min(now_ns, heard->at_ns)) / 4) * 3;
+  [[nodiscard]] static uint64_t age_for(const Heard& heard, bool is_cache, uint64_t now_ns) {
+    const uint64_t age_ns = is_cache ? heard.answer.cache_age_ns : heard.answer.age_ns;
+    return (age_ns / 4 + (now_ns - std::min(now_ns, heard.at_ns)) / 4) * 3;
   }
 
   // The allowances of all nodes add up to a part of the room between kFull and the ceiling.
@@ -131,12 +123,10 @@ class RoomService : public DirectoryService, private ObjectObserver {
   NodeChannel& nodes_;
   MemberService& members_;
   Headroom headroom_;
-  std::map<NodeId, std::optional<Heard>> connected_;
+  std::map<NodeId, Heard> connected_;
   Pressure told_ = Pressure::kNone;
   uint64_t repeat_at_ns_ = kForeverNs;
   uint64_t cache_copies_ = 0;
-  uint64_t age_ns_ = 0;
-  uint64_t aged_ns_ = 0;  // when that last changed
 };
 
 }  // namespace obj::directory

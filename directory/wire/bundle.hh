@@ -27,7 +27,7 @@ inline std::vector<std::span<const std::byte>> unbundle(std::span<const std::byt
   ByteReader in(bytes);
   const auto header = in.fixed<Header>();
   if (header.type != static_cast<uint16_t>(Type::kBundle) || header.magic != kMagic ||
-      header.version != kVersion || header.message_bytes != bytes.size()) {
+      header.reserved != 0 || header.message_bytes != bytes.size()) {
     return {};
   }
   std::vector<std::span<const std::byte>> messages;

@@ -28,23 +28,6 @@ bool is_node(const NodeInfo& info) {
          info.address.size() <= kAddressBytesMax && std::ranges::all_of(info.address, is_visible);
 }
 
-std::unexpected<Error> too_new() {
-  return std::unexpected(Error{ErrorCode::kVersion, 0,
-                               "directory: the peer requires what this release lacks; upgrade objd "
-                               "on this machine"});
-}
-
-// This release knows no extension yet.
-Result<void> skip_extensions(Bytes extensions) {
-  for (ByteReader in(extensions); in.left() > 0;) {
-    const uint8_t tag = in.u8();
-    in.raw(in.u16());
-    if (in.has_failed()) return invalid("extension");
-    if (tag >= kRequiredMessage) return too_new();
-  }
-  return {};
-}
-
 bool take_attributes(Bytes& rest, size_t attribute_bytes, AttributesRef& attributes) {
   if (rest.size() < attribute_bytes) return false;
   auto decoded = decode_attributes(rest.first(attribute_bytes));
@@ -130,8 +113,7 @@ Result<Message> decode_brief_lookup(const Header& header, Bytes body) {
 }
 
 Result<Message> decode_topic(const Header& header, Bytes body) {
-  if (header.sequence >= kTopics) return Unknown{};
-  if (header.count != 0) return invalid("topic");
+  if (header.sequence >= kTopics || header.count != 0) return invalid("topic");
   if (body.size() > kTopicMessageBytesMax) return invalid("length");
   return TopicMessage{static_cast<Topic>(header.sequence), body};
 }
@@ -167,14 +149,12 @@ bool is_numbered(Type type) {
     case Type::kRegister:
     case Type::kHeartbeat:
     case Type::kRegistered:
-    case Type::kClusterFeatures:
+    case Type::kStoreTrouble:
     case Type::kChanges:
     case Type::kPromoteOrders: return false;
     default: return true;
   }
 }
-
-Result<Message> decode_required(Header header, Bytes body);
 
 Result<Message> decode_body(const Header& header, Bytes body) {
   if (header.sequence != 0 && !is_numbered(static_cast<Type>(header.type))) {
@@ -193,7 +173,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kNodeQuery: return decode_numbered<NodeQuery, NodeId>(header, body, kNodesMax);
     case Type::kNodeList: return decode_node_list(header, body);
     case Type::kRegistered: return decode_fields<Registered>(header, body);
-    case Type::kClusterFeatures: return decode_fields<ClusterFeatures>(header, body);
+    case Type::kStoreTrouble: return decode_fields<StoreTrouble>(header, body);
     case Type::kReported: return decode_reported(header, body);
     case Type::kLocated: return decode_list<Located, Answers, Answer>(header, body, kLookupIdsMax);
     case Type::kBriefLocated:
@@ -206,15 +186,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);
   }
-  if (header.type >= kRequiredType) return decode_required(header, body);
-  return Unknown{};
-}
-
-[[gnu::cold]] Result<Message> decode_required(Header header, Bytes body) {
-  header.type %= kRequiredType;
-  auto message = decode_body(header, body);
-  if (message && std::holds_alternative<Unknown>(*message)) return too_new();
-  return message;
+  return invalid("type");
 }
 
 }  // namespace
@@ -247,21 +219,8 @@ Result<Message> decode(std::span<const std::byte> bytes) {
   if (bytes.size() < sizeof(Header)) return invalid("shorter than a header");
   if (bytes.size() > kMessageBytesMax) return invalid("longer than any message");
   const auto header = load<Header>(bytes.data());
-  if (header.magic != kMagic) return invalid("not a directory message");
-  if (header.version != kVersion) {
-    const auto type = static_cast<Type>(header.type);
-    if (type != Type::kRegister && type != Type::kRegistered) {
-      return std::unexpected(Error{ErrorCode::kVersion, 0, "version of a directory message"});
-    }
-  }
-  if (header.message_bytes != bytes.size()) [[unlikely]] {
-    if (header.message_bytes < sizeof(Header) || header.message_bytes > bytes.size()) {
-      return invalid("length");
-    }
-    const auto skipped = skip_extensions(bytes.subspan(header.message_bytes));
-    if (!skipped) return std::unexpected(skipped.error());
-    bytes = bytes.first(header.message_bytes);
-  }
+  if (header.magic != kMagic || header.reserved != 0) return invalid("not a directory message");
+  if (header.message_bytes != bytes.size()) return invalid("length");
   return decode_body(header, bytes.subspan(sizeof(Header)));
 }
 

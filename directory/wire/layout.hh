@@ -12,42 +12,12 @@
 #include <type_traits>
 
 #include "base/object_id.hh"
-#include "base/protocol.hh"
 
 namespace obj::directory::wire {
 
 static_assert(std::endian::native == std::endian::little);
 
 inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
-inline constexpr uint16_t kVersion = 5;
-// The leader takes the claims of replacing puts, and deletes::ReplaceEnded.
-inline constexpr uint64_t kFeatureReplace = 1;
-inline constexpr uint64_t kFeatureUses = 0x2;     // nodes send each other a peer_wire::UseNotice
-inline constexpr uint64_t kFeatureCommits = 0x4;  // Topic::kCommits
-inline constexpr uint64_t kFeatureHiddenPuts = 0x100000;  // ChangeKind::kHidden
-inline constexpr uint64_t kFeatureOwners = 0x8000;    // a leader applies base/access.hh to deletes
-inline constexpr uint64_t kFeaturePool = 0x4000;      // see docs/internals/replicas.md
-inline constexpr uint64_t kFeatureRestarts = 0x1000;  // membership::Restarting
-inline constexpr uint64_t kFeatureReadAhead = 0x400000;  // peer_wire::AheadQuery
-inline constexpr uint64_t kFeatureBundles = 0x1000000;   // a directory takes Type::kBundle
-// A daemon adds it if its gate works. See "Closing" in docs/internals/gate.md.
-inline constexpr uint64_t kFeatureGate = 0x200000;
-inline constexpr uint64_t kFeatureBriefLookups = 0x800000;  // Type::kBriefLookup
-// A flush can close the node. See "Flushes" in docs/internals/leader.md.
-inline constexpr uint64_t kFeatureClosing = 0x2000000;
-inline constexpr uint64_t kFeatureParking = 0x4000000;      // peer_wire::HolderQuery::wait
-inline constexpr uint64_t kFeatureDeleteRuns = 0x8000000;   // directory/delete_runs.hh
-inline constexpr uint64_t kFeatureScopeLives = 0x10000000;  // ScopeLife
-inline constexpr Protocol kDirectoryProtocol{
-    .oldest = kVersion,
-    .newest = kVersion,
-    .features = kFeatureReplace | kFeatureUses | kFeatureCommits | kFeatureHiddenPuts |
-                kFeatureOwners | kFeaturePool | kFeatureRestarts | kFeatureReadAhead |
-                kFeatureBundles | kFeatureBriefLookups | kFeatureClosing | kFeatureParking |
-                kFeatureDeleteRuns | kFeatureScopeLives};
-
-// In Header::type: a receiver that does not know the type or topic must end the connection.
-inline constexpr uint16_t kRequiredType = 0x8000;
 
 enum class Type : uint16_t {
   kRegister = 1,
@@ -71,15 +41,15 @@ enum class Type : uint16_t {
   kChanges = 136,
   kNodes = 139,
   kPromoteOrders = 140,
-  kClusterFeatures = 141,
+  kStoreTrouble = 141,
   kBriefLocated = 142,
 };
 
 struct Header {
   uint32_t magic;
-  uint16_t version;
+  uint16_t reserved;
   uint16_t type;
-  uint32_t message_bytes;  // with the header, and without the extensions that may follow
+  uint32_t message_bytes;  // with the header
   uint32_t count;
   uint64_t sequence;
   uint64_t clock;  // the sender's version clock

@@ -79,9 +79,9 @@ struct Health {
   std::vector<NodeId> absent_nodes{};  // the first of them
   uint64_t missing_objects = 0;        // kept ones
   uint64_t lost_objects = 0;
-  uint64_t declared = 0;                      // losses since the directory started
-  std::string store_trouble{};                // why decisions cannot be stored
-  std::optional<DirectoryFigures> figures{};  // a leader of release 0.2 sends none
+  uint64_t declared = 0;        // losses since the directory started
+  std::string store_trouble{};  // why decisions cannot be stored
+  std::optional<DirectoryFigures> figures{};
   std::optional<EtcdHealth> etcd{};
   uint32_t gap_count = 0;
   std::vector<Gap> gaps{};  // the first of them

@@ -46,13 +46,11 @@ void MessageWriter::add(const NodeAnswer& answer) {
 }
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
-                                           bool is_first, const Protocol& protocol,
-                                           const SeenStoreState& seen, const std::string& release,
-                                           std::optional<Version> accepted) {
+                                           bool is_first, const SeenStoreState& seen,
+                                           const std::string& release, Version accepted) {
   OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
             info.node.node != kNoNode);
-  return encode_fields(writer, Type::kRegister,
-                       Register{info, is_first, protocol, seen, release, accepted});
+  return encode_fields(writer, Type::kRegister, Register{info, is_first, seen, release, accepted});
 }
 
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load) {
@@ -65,9 +63,8 @@ std::span<const std::byte> encode_registered(MessageWriter& writer, const Regist
   return encode_fields(writer, Type::kRegistered, answer);
 }
 
-std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features,
-                                                   const std::string& trouble) {
-  return encode_fields(writer, Type::kClusterFeatures, ClusterFeatures{features, trouble});
+std::span<const std::byte> encode_store_trouble(MessageWriter& writer, const std::string& text) {
+  return encode_fields(writer, Type::kStoreTrouble, StoreTrouble{text});
 }
 
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after) {

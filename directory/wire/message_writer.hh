@@ -21,7 +21,7 @@ class MessageWriter {
   explicit MessageWriter(const VersionClock* clock = nullptr) : clock_(clock) {}
 
   void begin(Type type, uint64_t sequence = 0) {
-    header_ = {kMagic, kVersion, static_cast<uint16_t>(type), 0, 0, sequence, 0};
+    header_ = {kMagic, 0, static_cast<uint16_t>(type), 0, 0, sequence, 0};
     attributes_.clear();
     size_ = 0;
     extend(sizeof(Header));
@@ -105,17 +105,13 @@ class MessageWriter {
 
 // REQUIRES: the address is 1..255 printable bytes without spaces.
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
-                                           bool is_first = true,
-                                           const Protocol& protocol = kDirectoryProtocol,
-                                           const SeenStoreState& seen = {},
-                                           const std::string& release = {},
-                                           std::optional<Version> accepted = {});
+                                           bool is_first = true, const SeenStoreState& seen = {},
+                                           const std::string& release = {}, Version accepted = 0);
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);
 std::span<const std::byte> encode_topic(MessageWriter& writer, const TopicMessage& message);
-std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features,
-                                                   const std::string& trouble = {});
+std::span<const std::byte> encode_store_trouble(MessageWriter& writer, const std::string& text);
 // Any type that is nothing but its number.
 std::span<const std::byte> encode_bare(MessageWriter& writer, Type type, uint64_t sequence);
 

@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <optional>
 #include <span>
 #include <string>
 #include <tuple>
@@ -104,20 +103,17 @@ class NodeAnswers {
 
 // ---- node to directory --------------------------------------------------------------------------
 
-// Register and Registered are the same in all versions, so that a refusal can always be read.
 struct Register {
   NodeInfo info;
   bool is_first = true;  // of the node's list, so it leads unless etcd elects
-  Protocol protocol = kDirectoryProtocol;
   SeenStoreState seen{};
   std::string release{};  // for people: the node's version number
   // Registered::accepted of this process's last registration at this address. 0: it has had none.
-  // Nothing: the node, or the directory of that registration, is of a release before 0.5.
-  std::optional<Version> accepted{};
+  Version accepted = 0;
 
   bool is_valid() const { return release.size() <= kReleaseBytesMax; }
   static auto fields(auto& m) {
-    return std::tie(m.protocol, m.info, m.is_first, m.seen, m.release, m.accepted);
+    return std::tie(m.info, m.is_first, m.seen, m.release, m.accepted);
   }
 };
 struct Heartbeat {
@@ -164,8 +160,7 @@ enum class RegisterStatus : uint8_t {
   kLimit = 2,           // too many nodes
   kInvalid = 3,         // this connection registered before
   kTaken = 4,           // another life of this node may still be running
-  kNoCommonVersion = 5,
-  kLast = kNoCommonVersion,
+  kLast = kTaken,
 };
 struct Registered {
   uint64_t started = 0;           // another one: another directory, or a restarted one
@@ -175,23 +170,18 @@ struct Registered {
   bool inventory_needed = false;
   bool is_elected = false;  // etcd chooses the leader
   Epoch epoch{};  // in which it leads, for as long as the connection lasts; store 0: it does not
-  Protocol protocol = kDirectoryProtocol;  // the directory's own
-  uint64_t cluster_features = 0;
-  std::optional<Version> accepted{};  // the version clock when the process was first accepted
+  Version accepted = 0;  // the version clock when the process was first accepted
 
   static auto fields(auto& m) {
-    return std::tie(m.protocol, m.status, m.started, m.applied_sequence, m.lease_ms,
-                    m.inventory_needed, m.is_elected, m.epoch.store, m.epoch.term,
-                    m.cluster_features, m.accepted);
+    return std::tie(m.status, m.started, m.applied_sequence, m.lease_ms, m.inventory_needed,
+                    m.is_elected, m.epoch.store, m.epoch.term, m.accepted);
   }
 };
-// The directory sends it whenever a field changes. A node sends it with kFeatureGate alone, when
-// all nodes and directories have that.
-struct ClusterFeatures {
-  uint64_t features = 0;  // that all nodes have
-  std::string trouble{};  // why this directory cannot use its decision store
+// The directory sends it whenever the text changes.
+struct StoreTrouble {
+  std::string text{};  // why this directory cannot use its decision store; empty: it can
 
-  static auto fields(auto& m) { return std::tie(m.features, m.trouble); }
+  static auto fields(auto& m) { return std::tie(m.text); }
 };
 struct Reported {
   uint64_t sequence;
@@ -224,16 +214,12 @@ struct TopicMessage {
   std::span<const std::byte> body;
 };
 
-// A type or topic of a later release, which the receiver skips.
-struct Unknown {};
-
 using Message =
     std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup, Subscribe,
                  Unsubscribe, NodeQuery, NodeList, Registered, Reported, Located, Subscribed,
-                 Changes, Nodes, PromoteOrders, TopicMessage, ClusterFeatures, Unknown>;
+                 Changes, Nodes, PromoteOrders, TopicMessage, StoreTrouble>;
 
-// kVersion: the message has another version, or requires something of a later release.
-// kInvalid: it is malformed; Error::where says why.
+// kInvalid: the message is malformed; Error::where says why.
 Result<Message> decode(std::span<const std::byte> bytes);
 
 // The sender's clock. REQUIRES: decode() accepts the bytes.

@@ -62,7 +62,6 @@ void DeleteAgent::on_welcome() {
   connection_++;
   in_flight_ = 0;
   mail_.take();
-  mail_.allow_runs((directory_.leader_features() & directory::wire::kFeatureDeleteRuns) != 0);
   parts_.cluster->locator.holders().distrust_all();
   unsent_from_ = 0;
   refused_.clear();
@@ -91,9 +90,6 @@ void DeleteAgent::send() {
 void DeleteAgent::send(uint64_t cookie) {
   Open& open = open_.at(cookie);
   const deletes::OwnCopy& own = open.request.own;
-  open.needs_owners = !own.deleter.may_administer() && own.put == 0 && directory_.has_leader() &&
-                      (directory_.leader_features() & directory::wire::kFeatureOwners) == 0;
-  if (open.needs_owners) return open_.set_due(cookie, open_.now_ns());
   const uint64_t deadline_ns = open_.deadline_ns(cookie);
   open_.set_due(cookie, deadline_ns);  // the last leader may have refused it
   // A request that waits in a socket must not remove a put that follows its failure.
@@ -103,8 +99,6 @@ void DeleteAgent::send(uint64_t cookie) {
   if (!open.is_replace()) {
     mail.add(open.request);
     open.request.is_repeat = true;
-  } else if (directory_.leader_lacks(directory::wire::kFeatureReplace)) {
-    return;  // it would skip the request
   } else {
     mail.add(deletes::ReplaceEnded{open.request, open.replace, open.has_replicas});
   }
@@ -147,12 +141,6 @@ void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std:
 }
 
 void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
-  if (open_.at(cookie).needs_owners) {
-    return finish(
-        cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "delete"}),
-        "not deleted: access = owner needs the feature \"owners\", which the leading directory "
-        "lacks; upgrade it, or delete on a node that has the object");
-  }
   if (!is_late) {  // it was refused
     open_.set_due(cookie, kForeverNs);
     if (cookie < unsent_from_) refused_.insert(cookie);
@@ -185,7 +173,7 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 }
 
 void DeleteAgent::take(const deletes::ReplaceResult& replace) {
-  if (!replace.has_failed) parts_.deleter->delete_older(replace.put);
+  parts_.deleter->delete_older(replace.put);
 }
 
 void DeleteAgent::take(directory::FreeOrder order) {

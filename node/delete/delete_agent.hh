@@ -113,7 +113,6 @@ class DeleteAgent : private directory::TopicListener {
     directory::deletes::Request request;
     DoneCallback done;
     bool is_minority = false;                     // as the leader has last said
-    bool needs_owners = false;                    // the leader cannot say whose the object is
     directory::deletes::ReplaceResult replace{};  // these two: of a replace
     bool has_replicas = false;
 

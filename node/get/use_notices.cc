@@ -6,12 +6,10 @@
 #include <utility>
 
 #include "base/containers/take_front.hh"
-#include "directory/wire/layout.hh"
 
 namespace obj {
 
 void UseNotices::note(uint32_t holder, const ObjectId& id, uint64_t batch) {
-  if ((directory_.cluster_features() & directory::wire::kFeatureUses) == 0) return;
   if (counted_.holder == holder && counted_.id == id &&
       store_.clock().now_ns() < std::exchange(counted_, {}).until_ns)
     return;

@@ -10,7 +10,6 @@
 
 #include "base/loop/timer_queue.hh"
 #include "base/object_id.hh"
-#include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
@@ -36,10 +35,9 @@ class UseNotices {
   // Between two notices to one holder, each of which wakes it.
   static constexpr uint64_t kPauseNs = 10'000'000;
 
-  UseNotices(NodeParts& parts, HolderLinks& links, directory::DirectoryClient& directory)
+  UseNotices(NodeParts& parts, HolderLinks& links)
       : store_(parts.store),
         links_(links),
-        directory_(directory),
         timer_(parts.timers, [this](uint64_t now_ns) { send_all(now_ns); }) {}
 
   // Each use of a batch counts as earlier than the one noted before it. Batch 0: a use of its own.
@@ -75,7 +73,6 @@ class UseNotices {
 
   ObjectStore& store_;
   HolderLinks& links_;
-  directory::DirectoryClient& directory_;
   Timer timer_;
   Counted counted_;
   std::map<uint32_t, Holder> holders_;

@@ -31,8 +31,8 @@ class ClusterListing : private directory::TopicListener {
 
  private:
   static constexpr size_t kPendingMax = 1024;
-  // Nodes collect their reports for a moment. If the directory cannot flush them, because it is old
-  // or does not lead, a new listing waits this long.
+  // Nodes collect their reports for a moment. If the directory cannot flush them, because it
+  // does not lead, a new listing waits this long.
   static constexpr uint64_t kReportsNs = 20'000'000;
   // It waits up to this long for the directory to confirm this node's own reports.
   static constexpr uint64_t kOwnReportsNs = 250'000'000;

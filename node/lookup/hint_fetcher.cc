@@ -28,7 +28,6 @@ void HintFetcher::on_lookup(uint64_t call) {
 
 // The directory's client is amid a call here, so a timer sends.
 void HintFetcher::ask(const ObjectId& id, uint32_t node) {
-  if ((cluster_.directory.cluster_features() & directory::wire::kFeatureReadAhead) == 0) return;
   Holder& holder = holders_[node];
   if (holder.is_asked) return;
   if (holder.skips > 0) {

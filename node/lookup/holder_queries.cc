@@ -30,8 +30,7 @@ void HolderQueries::ask(const ObjectId& id, GetHints hints) {
       query.holder != 0 && query.stage == Stage::kAsked && query.wait != Wait::kQuietly;
   const bool waits = !hints.if_exists || query.wait != Wait::kNo;
   query.wait = hints.is_expected && !owes_denial ? Wait::kQuietly : Wait::kYes;
-  if (!waits || (directory_.cluster_features() & directory::wire::kFeatureParking) == 0)
-    query.wait = Wait::kNo;
+  if (!waits) query.wait = Wait::kNo;
   if (query.holder != hints.holder) unpark(id, query);
   query.holder = hints.holder;
   query.is_guess = query.is_hint = false;

@@ -122,7 +122,6 @@ void Membership::take(const membership::Welcome& welcome) {
   if (stage_ != Stage::kGreeting) return;
   stage_ = Stage::kOwing;
   hello_clock_ = welcome.clock;
-  is_goodbye_answered_ = welcome.answers_goodbyes;
   // It runs on only from a time that was read after this message.
   leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
   leader_clock_.observe(welcome.clock);
@@ -206,7 +205,6 @@ void Membership::send_flushed(uint64_t round) {
 
 void Membership::want_flush(directory::NodeId reader) {
   if (!is_welcome()) return;
-  if (directory_.leader_lacks(directory::wire::kFeatureClosing)) reader = directory::kNoNode;
   if (named_readers_.insert(reader).second) return send(membership::FlushWanted{reader});
   if (reader != directory::kNoNode) repeated_readers_.insert(reader);
 }
@@ -325,15 +323,14 @@ void Membership::say_goodbye(bool is_leaving, bool has_lost) {
   save(record_.store, record_.unconfirmed_from);  // with the last mark
   if (!has_lost) save_life(life_, false);
   is_leaving_ = is_leaving;
-  awaits_left_ = is_leaving || (is_goodbye_answered_ && is_welcome());
+  awaits_left_ = is_leaving || is_welcome();
   send(membership::Goodbye{is_leaving, has_lost});
   stage_ = Stage::kAway;
   timer_.wake();
 }
 
 void Membership::announce_restart() {
-  is_announcing_ =
-      is_welcome() && (directory_.cluster_features() & directory::wire::kFeatureRestarts) != 0;
+  is_announcing_ = is_welcome();
   if (!is_announcing_) return;
   // Behind the reports, since the leader answers for this node's objects during the restart.
   const membership::ToLeader restarting = membership::Restarting{parts_.self.node};
@@ -390,7 +387,6 @@ void Membership::forget(directory::NodeId node, uint64_t now_ns, DoneCallback do
     switch (answer->outcome) {
       case kDone: return done({}, "");
       case kUnknown:
-        if (node == directory::kNoNode) return done({}, "");  // an older leader knows no gaps
         return fail(ErrorCode::kNotFound, name + " is no member: `objctl nodes` lists them");
       case kAlive:
         return fail(ErrorCode::kExists, name + " is alive: drain it and stop it, and it leaves");

@@ -150,7 +150,6 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Admitted& admitted);
   void take(const directory::membership::Flush& flush);
   void take(const directory::membership::Opened& opened);
-  static void take(const directory::membership::Ping& /*echo*/) {}
   void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
   void take(const directory::membership::Owed& owed);
@@ -208,7 +207,6 @@ class Membership : private directory::TopicListener {
   bool is_stopping_ = false;
   bool is_announcing_ = false;
   bool is_leaving_ = false;
-  bool is_goodbye_answered_ = false;  // by this leader, also if the node does not leave
   bool awaits_left_ = false;
   bool holds_inventory_ = false;
   uint64_t hold_until_ns_ = kForeverNs;

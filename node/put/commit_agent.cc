@@ -67,10 +67,8 @@ void CommitAgent::on_directory_queried(size_t /*directory*/) {
   const std::optional<directory::Epoch> epoch = directory_.epoch();
   if (!epoch) return;
   for (const PutName& put : parts_.staged.all()) unsettled_.insert(put);
-  const bool is_old = directory_.leader_lacks(directory::wire::kFeatureCommits);
-  is_doubted_ = is_doubted_ || is_old || (store_ != 0 && store_ != epoch->store);
+  is_doubted_ = is_doubted_ || (store_ != 0 && store_ != epoch->store);
   store_ = epoch->store;
-  if (is_old) return take(commits::Settled{});
   const commits::ToLeader join = commits::Join{};
   directory_.send_to_leader(directory::Topic::kCommits, encode_message(join).bytes());
 }

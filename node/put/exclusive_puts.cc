@@ -77,8 +77,7 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
   if (pending.is_second_step()) {
-    const bool is_not_understood = answer.kind != ClaimMessage::Kind::kClaim && !answer.version;
-    return is_granted || is_not_understood ? finish(cookie, {}, "") : ask(pending_.retag(cookie));
+    return is_granted ? finish(cookie, {}, "") : ask(pending_.retag(cookie));
   }
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
@@ -89,10 +88,8 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const bool follows_delete =
       (compares || pending.put.is_staged) && directory_.is_deleting(pending.put.id);
   if (is_granted && compares && follows_delete) end_claim(pending.put.id, 0, false);
-  const char* const lacking = lacking_feature(pending.put);
-  const bool must_wait = lacking != nullptr || follows_delete;
-  if (is_granted && is_current && !must_wait) return finish(cookie, {}, "");
-  if (is_granted && must_wait && !is_late) {
+  if (is_granted && is_current && !follows_delete) return finish(cookie, {}, "");
+  if (is_granted && follows_delete && !is_late) {
     pending_.at(cookie).answer = {};
     return pending_.set_due(cookie, pending_.now_ns() + kRetryLastNs);
   }
@@ -105,35 +102,9 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   if (answer.kind == ClaimMessage::Kind::kNotOwner) {
     return finish(cookie, std::unexpected(refusal_for(answer.owner)), "");
   }
-  // A leader that has just started may not know the features of all members yet.
-  if (lacking != nullptr) {
-    const uint64_t needed = pending.put.has_replicas ? directory::wire::kFeatureCommits
-                                                     : directory::wire::kFeatureReplace;
-    const std::string what =
-        std::string(pending.put.has_replicas ? "a replace with replicas" : "a replace") +
-        " needs the feature \"" + lacking + "\" on all nodes and directories, and ";
-    const Error too_old{ErrorCode::kVersion, 0, "replace"};
-    if (directory_.leader_lacks(needed)) {
-      return finish(cookie, std::unexpected(too_old),
-                    what + "the leading directory lacks it: upgrade it");
-    }
-    if (!is_late) return pending_.set_due(cookie, pending_.now_ns() + kRetryLastNs);
-    return finish(cookie, std::unexpected(too_old),
-                  what +
-                      "a member lacks it: upgrade that node, or remove it with `objctl forget` if "
-                      "it is gone for good");
-  }
   if (!is_late) return ask(pending_.retag(cookie));
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
          why_undecided(pending.put, answer, directory_));
-}
-
-// Null: the cluster can take the put, or there is no leader to say so.
-const char* ExclusivePuts::lacking_feature(const PutClaim& put) const {
-  if (!put.is_replacing || !directory_.has_leader()) return nullptr;
-  const uint64_t features = directory_.cluster_features();
-  if (put.has_replicas && (features & directory::wire::kFeatureCommits) == 0) return "commits";
-  return (features & directory::wire::kFeatureReplace) == 0 ? "replace" : nullptr;
 }
 
 // Each request has a cookie of its own, so that the age of a grant is known. One that gets no
@@ -170,7 +141,7 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
       .shows_replace = last.shows_replace,
       .origins = last.origins};
   const Version taken = pending.done(answer);
-  if (pending.is_second_step() && last.version) return;  // it has got no claim
+  if (pending.is_second_step()) return;  // it has got no claim
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
   const bool is_claimed_again = taken == 0 && pending_.any_of([&](const Pending& other) {
     return other.put.id == pending.put.id && !other.is_second_step() && !other.floor;

@@ -28,7 +28,6 @@ struct PutClaim {
   std::optional<Version> if_version{};  // that the object must have; 0: there must be none
   Access access{};                      // of the client that replaces
   bool is_staged = false;               // it needs other nodes or storage before it is published
-  bool has_replicas = false;
 };
 
 // Why a compare-and-set has failed.
@@ -67,7 +66,7 @@ class ExclusivePuts : private directory::TopicListener {
 
   // Asks for the right to seal a put. `done` is called once, never from inside this call. kExists:
   // another node has the id, or it has another version. kTimeout: undecided by the deadline, or
-  // after 5 s. kVersion: the leader is too old. It may also get refusal_for().
+  // after 5 s. It may also get refusal_for().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
   // The exclusive put has all its copies, so the put of that lost node gives way. `done` is called
   // when the leader has heard of that, never from inside this call.
@@ -96,7 +95,6 @@ class ExclusivePuts : private directory::TopicListener {
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void check_floor(const ObjectId& id, Version floor);
   void decide(uint64_t cookie, bool is_late);
-  const char* lacking_feature(const PutClaim& put) const;
   void ask(uint64_t cookie);
   void end_claim(const ObjectId& id, Version taken, bool has_second_step);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);

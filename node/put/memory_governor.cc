@@ -114,7 +114,7 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
   const auto notice = decode_record<directory::RoomNotice>(message);
   if (!notice) return false;
   on_notice(directory, *notice);
-  if (notice->quota > 0) answer(directory);
+  answer(directory);
   if (notice->pressure == Pressure::kFull) return true;
   // Without new reports, no node would find the objects that the directory had no room for.
   directory::DirectoryClient& client = parts_.cluster->directory;

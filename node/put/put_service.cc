@@ -107,13 +107,10 @@ Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const Clai
 Version PutService::seal(const FilledPut& filled, uint32_t lost) {
   if (parts_.cluster != nullptr) {
     // A pending version moves the clock by 8 us. A batch of visible puts would run ahead of the
-    // time, and lose to puts that follow its answer. Only release 0.2 needs such versions for them.
-    const bool is_set_apart =
-        filled.terms.is_visible() &&
-        (parts_.cluster->directory.cluster_features() & directory::wire::kFeatureCommits) == 0;
+    // time, and lose to puts that follow its answer. So those get none.
     const auto object = may_have_pending_ ? parts_.store.look(filled.ref) : std::nullopt;
-    parts_.cluster->replication.set_version_apart(
-        is_set_apart || (object && must_wait(object->placement.attributes, {})));
+    const bool is_pending = object && must_wait(object->placement.attributes, {});
+    parts_.cluster->replication.set_version_apart(is_pending);
   }
   const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
   if (!sealed) {

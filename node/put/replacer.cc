@@ -58,8 +58,7 @@ void Replacer::claim(OpenPut& put) {
        .is_replacing = true,
        .if_version = put.filled.terms.condition(),
        .access = put.filled.access,
-       .is_staged = needs_copies(put.object.attributes),
-       .has_replicas = put.object.attributes->replicas > 1},
+       .is_staged = needs_copies(put.object.attributes)},
       put.filled.deadline_ns, parts_.now_ns, [this, key = put.key](const ClaimAnswer& answer) {
         OpenPut* const claiming = puts_.find(key, Stage::kClaiming);
         return claiming != nullptr ? on_claimed(*claiming, answer) : 0;
@@ -179,8 +178,8 @@ std::optional<PutFailure> Replacer::objection(const OpenPut& put) const {
 
 // ---- staged -------------------------------------------------------------------------------------
 
-// The origin of another put of the id would make the two one. A leader before release 0.5 names
-// none. Returns 0 if the put keeps the origin of its slot.
+// The origin of another put of the id would make the two one. Returns 0 if the put keeps the origin
+// of its slot.
 uint32_t Replacer::choose_origin(const OpenPut& put, Version version,
                                  std::vector<uint32_t> taken) const {
   if (const auto held = parts_.puts.current(put.id())) taken.push_back(held->origin);
@@ -203,8 +202,7 @@ Version Replacer::stage(OpenPut& put, const ClaimAnswer& answer) {
   put.stage = Stage::kCopying;
   put.awaits_replicas = attributes->replicas > 1;
   put.awaits_storage = attributes->is_durable;
-  put.is_leaders = needs_copies(attributes) && parts_.cluster != nullptr &&
-                   parts_.cluster->replication.has_commits();
+  put.is_leaders = needs_copies(attributes) && parts_.cluster != nullptr;
   if (put.is_leaders) {
     parts_.cluster->replication.commits().begin(put.object);
   } else if (put.awaits_storage) {
@@ -220,8 +218,7 @@ void Replacer::on_copied(OpenPut& put, const PutFailure& end) {
   if (!put.awaits_replicas && !put.awaits_storage) commit(put);
 }
 
-// A node alone is its own leader. So is one whose leader is of release 0.2, which keeps its claim
-// for as long as the connection lasts.
+// A node alone is its own leader.
 void Replacer::commit(OpenPut& put) {
   if (put.is_leaders) {
     put.stage = Stage::kCommitting;
@@ -230,13 +227,8 @@ void Replacer::commit(OpenPut& put) {
     put.deadline_ns = std::max(put.deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
     return parts_.cluster->replication.commits().send(directory::commits::Commit{put.name()});
   }
-  if (parts_.cluster != nullptr) {
-    const std::string why = parts_.cluster->replication.why_no_leader();
-    if (!why.empty())
-      return fail(put, {Outcome::kUnavailable, "the replace needs a leader, but " + why});
-  }
   if (auto failure = objection(put)) return fail(put, std::move(*failure));
-  if (parts_.cluster == nullptr && parts_.deleter->own_copy(put.id()).put > put.object.version) {
+  if (parts_.deleter->own_copy(put.id()).put > put.object.version) {
     return begin_again(put);  // a start would prefer the record of that put
   }
   parts_.staged.publish(put.name());
@@ -324,8 +316,7 @@ bool Replacer::may_be_superseded(const OpenPut& put) const {
          parts_.deleter->own_copy(put.id()).put != put.object.version;
 }
 
-// The leader sees to it without being asked, so the request is for the answer. It is repeated for
-// a leader of release 0.2, which does not.
+// The leader sees to it without being asked, so the request is for the answer.
 void Replacer::remove_older(OpenPut& put) {
   if (std::exchange(put.is_removal_open, true)) return;
   const auto done = [this, key = put.key](const Result<void>& result, const std::string& why) {

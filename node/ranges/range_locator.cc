@@ -170,23 +170,13 @@ void RangeLocator::send_lookups() {
   for_directory_.clear();
 }
 
-// kRetry also stands for an answer that did not fit into the message. Only a message with no other
-// answer shows that the directory is rebuilding.
 void RangeLocator::on_looked_up(const Indices& indices, directory::wire::Answers answers) {
   timer_.wake();
   parts_.cluster->hint_fetcher.on_lookup(terms_.call);
-  Indices unanswered;
   for (const uint32_t index : indices) {
     const Search& search = searches_[index];
     OBJ_CHECK(answers.next(search.asks_directory ? *search.answer : unwanted_));
-    if (!search.asks_directory) continue;
-    search.answer->status == LookupStatus::kRetry ? unanswered.push_back(index)
-                                                  : on_directory_answer(index);
-  }
-  for (const uint32_t index : unanswered) {
-    if (!searches_[index].asks_directory) continue;  // two earlier answers had asked it again
-    unanswered.size() < indices.size() ? for_directory_.push_back(index)
-                                       : on_directory_answer(index);
+    if (search.asks_directory) on_directory_answer(index);
   }
 }
 

@@ -128,7 +128,6 @@ void PoolGiver::start_over() {
 std::string PoolGiver::why_no_help() const {
   if (open_.empty() && now_ns() >= needed_until_ns_) return "";
   if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
-  if (!link_.has_pool()) return "no object can move to another node until all run this release";
   if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
   return open_.empty() ? "no other node has room for this node's objects"
                        : "objects are still moving to other nodes";
@@ -156,7 +155,7 @@ void PoolGiver::plan(bool is_taking) {
     set_waiting(false);
   } else if (demand.all.slots > 0 || (wants_headroom_ && now_ns() >= look_ahead_ns_)) {
     set_waiting(give_droppable(demand) && !is_resting());
-  } else if (!vacancy_ && !is_resting() && link_.has_pool()) {
+  } else if (!vacancy_ && !is_resting() && link_.has_session()) {
     set_waiting(true);
   }
   if (demand.all.slots > 0 || call) {
@@ -181,7 +180,7 @@ void PoolGiver::set_waiting(bool do_allocations_wait) {
 }
 
 void PoolGiver::check_progress() {
-  if (!link_.has_pool()) return start_over();
+  if (!link_.has_session()) return start_over();
   timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   if (now_ns() >= progress_ns_ + kStallNs + leaving_.bytes * kStallNsEachByte) rest();
 }
@@ -259,7 +258,7 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   // Allocations have had their try, so what is free or could be evicted has not been enough.
   const bool is_stuck =
       is_awaited && !admission.needs_turn() && (choice.has_victim || demand.all.fits_into(free));
-  return !choice.last && !is_stuck && link_.has_pool();
+  return !choice.last && !is_stuck && link_.has_session();
 }
 
 // False: that is enough.
@@ -367,7 +366,7 @@ PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replicatio
                                         replication::Fit::kNone;
   const bool is_stored = object.attributes.is_durable() || parts_.find_record(object.id);
   needed_until_ns_ = now_ns() + kStallNs;
-  if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
+  if (!may_fit || is_stored || !link_.has_session() || refused_.contains(object.id) ||
       parts_.cluster->directory.is_deleting(object.id)) {
     return OfferState::kUnwanted;
   }

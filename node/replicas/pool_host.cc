@@ -31,25 +31,20 @@ replication::Vacancy PoolHost::spare_room() const {
   const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
   const bool has_slots = spare.free.objects > store.room().arena_slot_count() / kPoolHeadroomShare;
   const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
-  // Guests stay below the spiller's default threshold, or they would fill this node's disk. Those
-  // that a stop would lose may fill it.
+  // Guests stay below the spiller's default threshold, or they would fill this node's disk.
   if (parts_.storage != nullptr) {
     const uint64_t bytes = bytes_beyond(free_bytes, own_bytes);
-    const uint64_t spillable_bytes = std::min(parts_.storage->room_bytes(), ledger.capacity_bytes);
-    return {.free_bytes = bytes,
-            .kept_bytes = bytes,
-            .rescue_bytes = std::max(free_bytes, spillable_bytes)};
+    return {.free_bytes = bytes, .kept_bytes = bytes};
   }
   const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
   const uint64_t own_slots = store.room().arena_slot_count() / kOwnClientsShare;
   const uint64_t room_bytes =
       spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
   // New guests would take the memory that earlier ones have left to this node's clients.
-  if (store.file().is_used()) return {.rescue_bytes = room_bytes};
+  if (store.file().is_used()) return {};
   const bool has_kept_slots = fixed_objects + own_slots < store.room().arena_slot_count();
   return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
           .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
-          .rescue_bytes = room_bytes,
           .clean = {spare.clean.bytes, spare.clean.age_ns},
           .plain = {spare.only_copies.bytes, spare.only_copies.age_ns}};
 }
@@ -80,7 +75,7 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
 void PoolHost::welcome(const Placement& copy, const replication::Guest& guest) {
   parts_.store.uses().set_age(copy.ref, guest.age_ns);
   if (guests_.objects == 0) givers_.clear();
-  if (guest.giver != 0) givers_.insert(guest.giver);
+  givers_.insert(guest.giver);
   add_guest(copy);
   taken_.objects++;
   taken_.bytes += extent_bytes(copy);

@@ -104,10 +104,10 @@ void Replication::on_directory_queried(size_t /*directory*/) {
   summary_.is_partial = summary_.is_gathering = true;
 }
 
-// Two nodes that have observed the same version would stamp the same next one, and a node or leader
-// of release 0.2 tells puts apart by nothing else. So the version's low bits become those of the
-// node's number, and bit 12 says whether the put is pending. Plain puts follow each other too fast
-// for 12 bits of the number: the clock would run ahead.
+// Two nodes that have observed the same version would stamp the same next one, and a PutName tells
+// puts apart by nothing else. So the version's low bits become those of the node's number, and bit
+// 12 says whether the put is pending. Plain puts follow each other too fast for 12 bits of the
+// number: the clock would run ahead.
 void Replication::set_version_apart(bool is_pending) {
   const Version node_mask = is_pending ? kPendingBit - 1 : 255;
   VersionClock& clock = parts_.store.clock();
@@ -196,12 +196,6 @@ void Replication::follow_drain() {
   if (std::exchange(is_draining_, is_draining) == is_draining) return;
   keeper_.set_draining(is_draining);
   must_tell_ = true;
-}
-
-// ---- pooled memory ------------------------------------------------------------------------------
-
-bool Replication::has_pool() const {
-  return has_session() && (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
 }
 
 // ---- members ------------------------------------------------------------------------------------

@@ -53,10 +53,6 @@ class Replication : private directory::TopicListener {
   void replicate(const Placement& object, bool is_withdrawn) {
     send(replication::Request{object.id, object.origin, replication::Purpose::kPut, is_withdrawn});
   }
-  // Whether the leader commits staged puts, as one of release 0.2 does not.
-  bool has_commits() const {
-    return (directory_.leader_features() & directory::wire::kFeatureCommits) != 0;
-  }
   // Returns a sentence with the cause, or "" if this node reaches the leader.
   std::string why_no_leader() const;
   // The message is lost if the connection is down or ends first.
@@ -70,10 +66,8 @@ class Replication : private directory::TopicListener {
   bool is_leader_gathering() const {
     return is_new_session_ || (summary_.is_gathering && timer_.now_ns() < session_ns_ + kRejoinNs);
   }
-  // The node is connected, and all members know the messages of pooled memory.
-  bool has_pool() const;
   // The leader hears what the node offers to guests.
-  bool has_vacancy() const { return host_.takes_guests() && has_pool(); }
+  bool has_vacancy() const { return host_.takes_guests() && has_session(); }
   // The node drains or shuts down.
   bool is_draining() const { return is_draining_; }
   // Whether this node has handed a put of the id to another node, and a leader can say what has

@@ -17,9 +17,6 @@ void DirectRules::allow_clients(bool is_allowed) {
 const char* DirectRules::obstacle() const {
   if (!is_allowed_) return "direct_reads is off, or pull_bandwidth or pull_bandwidth_get is set";
   if (!membership_.is_admitted()) return "this node has not joined a leader";
-  if (directory_.leader_lacks(directory::wire::kFeatureHiddenPuts)) {
-    return "the leading directory is of an earlier release";
-  }
   return nullptr;
 }
 

@@ -57,7 +57,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
              }),
       pushes_(links_, directory_, parts.timers, now_ns_,
               [this](const ObjectId& id) { return parts_.prefetcher->on_push(id, now_ns_); }),
-      uses_(parts, links_, directory_),
+      uses_(parts, links_),
       restores_(parts, directory_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.locate(id, located, now_ns_);

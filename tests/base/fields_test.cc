@@ -7,7 +7,6 @@
 #include <array>
 #include <random>
 
-#include "base/protocol.hh"
 #include "tests/hex.hh"
 #include "tests/seed.hh"
 
@@ -67,7 +66,6 @@ struct Hint {
   static auto fields(auto& m) { return std::tie(m.text); }
 };
 struct Order {
-  static constexpr bool kIsRequired = true;
   static auto fields(auto&) { return std::tie(); }
 };
 using Message = std::variant<Point, Path>;
@@ -79,7 +77,7 @@ TEST(Fields, golden_bytes_of_each_kind_of_field) {
       "0200 02000100 02000203");
   EXPECT_EQ(to_hex(encode_record(sample()).bytes()), to_hex(golden));
   EXPECT_EQ(decode_record<Everything>(golden), sample());
-  EXPECT_EQ(to_hex(encode_message(LaterMessage(Order{})).bytes()), "830000");
+  EXPECT_EQ(to_hex(encode_message(LaterMessage(Order{})).bytes()), "030000");
 }
 
 TEST(Fields, an_earlier_reader_skips_appended_fields_at_each_depth) {
@@ -98,18 +96,13 @@ TEST(Fields, a_later_reader_gives_missing_fields_their_defaults) {
   EXPECT_EQ(path->label, "none");
 }
 
-TEST(Fields, an_unknown_message_is_skipped_unless_it_is_required) {
+TEST(Fields, a_batch_with_an_unknown_message_is_refused) {
   ByteWriter batch;
-  write_message(batch, LaterMessage(Hint{"skip me"}));
   write_message(batch, LaterMessage(LaterPoint{4, 5}));
-  const auto known = decode_batch<Message>(batch.bytes());
-  ASSERT_TRUE(known.has_value());
-  ASSERT_EQ(known->size(), 1u);
-  EXPECT_EQ(std::get<Point>(known->front()).x, 4);
-
-  write_message(batch, LaterMessage(Order{}));
+  EXPECT_EQ(std::get<Point>(decode_batch<Message>(batch.bytes()).value().at(0)).x, 4);
+  write_message(batch, LaterMessage(Hint{"unknown"}));
   EXPECT_FALSE(decode_batch<Message>(batch.bytes()).has_value());
-  EXPECT_EQ(decode_batch<LaterMessage>(batch.bytes()).value().size(), 3u);
+  EXPECT_EQ(decode_batch<LaterMessage>(batch.bytes()).value().size(), 2u);
 }
 
 TEST(Fields, a_record_that_is_cut_short_or_followed_by_bytes_is_refused) {
@@ -128,7 +121,6 @@ TEST(Fields, malformed_fields_are_refused) {
   EXPECT_FALSE(decode_record<Hint>(from_hex("0300 0200 61"))) << "a text beyond its struct";
   EXPECT_FALSE(decode_record<Path>(from_hex("0600 ffff 02000100"))) << "too few elements";
   EXPECT_FALSE(decode_record<Path>(encode_record(Path{{{666}}, 0}).bytes())) << "an inner rule";
-  EXPECT_FALSE(decode_batch<Message>(from_hex("05 0200 00"))) << "an unknown message, cut short";
   EXPECT_FALSE(decode_batch<Message>(from_hex("00"))) << "an index without a struct";
 }
 
@@ -145,19 +137,6 @@ TEST(Fields, whatever_is_accepted_of_noise_can_be_written_and_read_again) {
     ASSERT_EQ(decode_record<Everything>(encode_record(*value).bytes()), value);
   }
   EXPECT_GT(accepted, 0);
-}
-
-TEST(Protocol, a_message_is_read_with_the_versions_and_features_that_both_have) {
-  const auto bytes = encode_with_protocol({2, 4, 0b011}, Message(Point{9}));
-  const auto received = decode_with_protocol<Message>({1, 3, 0b110}, bytes);
-  ASSERT_TRUE(received.has_value());
-  EXPECT_EQ(received->common, (Protocol{2, 3, 0b010}));
-  EXPECT_EQ(std::get<Point>(received->messages.at(0)).x, 9);
-  for (const Protocol& ours : {Protocol{1, 1, 0}, Protocol{5, 6, 0}}) {
-    const auto refused = decode_with_protocol<Message>(ours, bytes);
-    ASSERT_FALSE(refused.has_value());
-    EXPECT_EQ(refused.error().code, ErrorCode::kVersion);
-  }
 }
 
 }  // namespace

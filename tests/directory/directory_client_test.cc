@@ -48,8 +48,7 @@ class Session {
                                          .lease_ms = 1000,
                                          .status = wire::RegisterStatus::kAccepted,
                                          .inventory_needed = inventory_needed,
-                                         .epoch = {1, 1},
-                                         .protocol = protocol}));
+                                         .epoch = {1, 1}}));
   }
   void lose() { client.on_peer_down(peer(), {ErrorCode::kDisconnected, 0, "test"}); }
 
@@ -96,7 +95,6 @@ class Session {
   }
 
   uint64_t now_ns = 0;
-  Protocol protocol = wire::kDirectoryProtocol;  // the directory's
   ScriptedTransport transport;
   RecordingOwner owner;
   wire::MessageWriter writer;
@@ -126,7 +124,7 @@ void report(DirectoryClient& client, const CopyReport& report) {
     client.withdraw(report.id, report.copy.slot, report.copy.generation);
 }
 
-TEST(DirectoryClient, a_batch_is_brief_only_for_a_directory_that_has_the_feature) {
+TEST(DirectoryClient, a_batch_is_brief_and_is_asked_again_on_a_new_connection) {
   Session session;
   session.settle();
   uint32_t answered = 0;
@@ -135,9 +133,8 @@ TEST(DirectoryClient, a_batch_is_brief_only_for_a_directory_that_has_the_feature
   session.step_ms(1);
   session.only(Type::kBriefLookup);
   session.lose();
-  session.protocol.features &= ~wire::kFeatureBriefLookups;
   session.connect(false, 2);
-  session.answer(session.only(Type::kLookup).as<wire::Lookup>().cookie, {found({1})});
+  session.answer(session.only(Type::kBriefLookup).as<wire::Lookup>().cookie, {found({1})});
   EXPECT_EQ(answered, 1U);
 }
 
@@ -566,8 +563,8 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
   std::vector<wire::Bytes> nonsense = wire::sample_messages();
   std::erase_if(nonsense, [](const wire::Bytes& bytes) {
     const auto type = static_cast<Type>(wire::load<wire::Header>(bytes.data()).type);
-    return type == Type::kChanges || type == Type::kPromoteOrders ||
-           type == Type::kClusterFeatures || type == Type::kTopic;  // may come at any time
+    return type == Type::kChanges || type == Type::kPromoteOrders || type == Type::kStoreTrouble ||
+           type == Type::kTopic;  // may come at any time
   });
   nonsense.push_back(wire::Bytes(10));
   nonsense.push_back(wire::Bytes(100'000));
@@ -695,35 +692,6 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
     ASSERT_FALSE(sent.empty());
   }
   EXPECT_EQ(sent.back().type(), Type::kInventoryBegin);
-}
-
-TEST(DirectoryClient, has_the_features_that_it_shares_with_all_nodes_and_the_directory) {
-  DirectoryClientOptions options;
-  options.link.protocol.features = 0b0111;
-  Session session(options);
-  session.step_ms(5000);
-  session.client.on_peer_up(session.peer(), true);
-  session.say(wire::encode_registered(session.writer, {.lease_ms = 1000,
-                                                       .epoch = {1, 1},
-                                                       .protocol = {wire::kVersion, 99, 0b1110},
-                                                       .cluster_features = 0b1011}));
-  EXPECT_EQ(session.client.cluster_features(), 0b0010u);
-  session.say(wire::encode_bare(session.writer, Type{200}, 0));
-  session.say(wire::encode_cluster_features(session.writer, 0b1111));
-  EXPECT_EQ(session.client.cluster_features(), 0b0110u);
-  session.lose();
-  EXPECT_EQ(session.client.cluster_features(), 0u);
-}
-
-TEST(DirectoryClient, says_which_side_to_upgrade_without_a_common_version) {
-  Session session;
-  session.step_ms(5000);
-  session.client.on_peer_up(session.peer(), true);
-  session.say(wire::encode_registered(
-      session.writer, {.status = wire::RegisterStatus::kNoCommonVersion, .protocol = {98, 99, 0}}));
-  ASSERT_TRUE(session.client.trouble().has_value());
-  EXPECT_EQ(session.client.trouble()->code, ErrorCode::kVersion);
-  EXPECT_TRUE(std::string_view(session.client.trouble()->where).ends_with("upgrade this node"));
 }
 
 }  // namespace

@@ -101,7 +101,8 @@ TEST(DirectoryServer, tells_an_older_incarnation_why_before_it_hangs_up) {
   service.up(1);
   service.say(1, wire::encode_register(service.writer, TestDirectory::info(7, 5)));
   service.up(2);
-  service.say(2, wire::encode_register(service.writer, TestDirectory::info(7, 4)));
+  service.say(2, wire::encode_register(service.writer, TestDirectory::info(7, 4), true, {}, "",
+                                       /*accepted*/ 1));
   const auto sent = service.sent_to(2);
   ASSERT_EQ(sent.size(), 1u);
   EXPECT_EQ(sent[0].as<wire::Registered>().status, wire::RegisterStatus::kOldIncarnation);
@@ -428,60 +429,6 @@ TEST(DirectoryServer, peer_that_is_lost_in_the_middle_of_its_batch_ends_it) {
   while (crowd.server.step(crowd.now_ns) > 0) {
   }
   EXPECT_EQ(crowd.server.state().counts().objects, 100u);
-}
-
-wire::Registered register_with(Service& service, PeerId peer, const Protocol& protocol) {
-  service.up(peer);
-  service.say(peer,
-              wire::encode_register(service.writer, TestDirectory::info(peer), true, protocol));
-  service.step_ms(0);
-  return std::ranges::find(service.transport.sent, peer, &SentMessage::peer)
-      ->as<wire::Registered>();
-}
-
-TEST(DirectoryServer, accepts_a_later_node_only_if_it_still_has_our_version) {
-  Service service;
-  EXPECT_EQ(register_with(service, 1, {wire::kVersion, 99, 0}).status,
-            wire::RegisterStatus::kAccepted);
-  const wire::Registered refusal = register_with(service, 2, {98, 99, 0});
-  EXPECT_EQ(refusal.status, wire::RegisterStatus::kNoCommonVersion);
-  EXPECT_EQ(refusal.protocol, wire::kDirectoryProtocol);
-  service.say(1, wire::encode_bare(service.writer, Type{99}, 0));
-  EXPECT_EQ(service.transport.hung_up, std::vector<PeerId>{2});
-}
-
-TEST(DirectoryServer, announces_the_features_that_all_nodes_and_absent_members_have) {
-  Service service;
-  const auto announced = [&] {
-    service.step_ms(0);
-    std::vector<uint64_t> features;
-    for (const SentMessage& message : service.sent_to(1)) {
-      if (message.type() != Type::kClusterFeatures) continue;
-      features.push_back(message.as<wire::ClusterFeatures>().features);
-    }
-    return features;
-  };
-  const auto tell = [&](PeerId peer, const membership::ToLeader& message) {
-    const ByteWriter body = encode_message(message);
-    service.say(peer, wire::encode_topic(service.writer, {Topic::kMembers, body.bytes()}));
-    service.step_ms(0);
-  };
-  const auto having = [](uint64_t bits) { return Protocol{wire::kVersion, wire::kVersion, bits}; };
-  EXPECT_EQ(register_with(service, 1, having(0b111)).cluster_features, 0b111u);
-  EXPECT_EQ(register_with(service, 2, having(0b110)).cluster_features, 0b110u);
-  EXPECT_EQ(register_with(service, 3, having(0b011)).cluster_features, 0b010u);
-  EXPECT_EQ(announced(), (std::vector<uint64_t>{0b110, 0b010}));
-
-  tell(1, membership::Hello{});
-  tell(2, membership::Hello{});
-  for (const PeerId peer : {2u, 3u}) service.server.on_peer_down(peer, {ErrorCode::kDisconnected});
-  EXPECT_EQ(announced(), std::vector<uint64_t>{0b110}) << "node 2 is a member, and 3 was none";
-  while (service.server.state().is_alive(2)) {
-    service.say(1, wire::encode_heartbeat(service.writer, {}));
-    service.step_ms(100);
-  }
-  tell(1, membership::Forget{1, 2});
-  EXPECT_EQ(announced(), std::vector<uint64_t>{0b111});
 }
 
 }  // namespace

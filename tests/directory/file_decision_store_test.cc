@@ -102,7 +102,7 @@ TEST_F(DecisionFile, of_release_0_4_keeps_its_lost_members_and_their_log) {
                                          .is_lost = member.node > 2,
                                          .is_written_off = member.node == 4,
                                          .owes_log = member.node == 3,
-                                         .features = member.features,
+                                         .unused = member.unused,
                                          .log_cursor = member.log_cursor};
     EXPECT_EQ(member, wanted) << "node " << member.node;
   }

@@ -67,7 +67,7 @@ TEST(NodeLife, messages_of_an_old_incarnation_are_refused) {
   EXPECT_EQ(code_of(directory.state.report(1, next, late, 0, 100, outcome)), ErrorCode::kStale);
   EXPECT_EQ(code_of(directory.state.begin_inventory(1, next)), ErrorCode::kStale);
   EXPECT_EQ(code_of(directory.state.heartbeat(1, {})), ErrorCode::kStale);
-  EXPECT_EQ(code_of(directory.state.register_node(3, TestDirectory::info(1, 1))),
+  EXPECT_EQ(code_of(directory.state.register_node(3, TestDirectory::info(1, 1), true, "", 1)),
             ErrorCode::kStale);
   directory.begin_inventory(2);
   directory.end_inventory(2);
@@ -76,9 +76,10 @@ TEST(NodeLife, messages_of_an_old_incarnation_are_refused) {
 
 TEST(NodeLife, old_incarnation_is_refused_after_the_new_ones_death_too) {
   TestDirectory directory;
+  const Version old = directory.enroll(9, 1, 6).accepted;
   directory.join(1, {}, 7);
   directory.wait_ms(1100);
-  EXPECT_EQ(code_of(directory.state.register_node(2, TestDirectory::info(1, 6))),
+  EXPECT_EQ(code_of(directory.state.register_node(2, TestDirectory::info(1, 6), true, "", old)),
             ErrorCode::kStale);
   EXPECT_TRUE(directory.state.register_node(2, TestDirectory::info(1, 7)));
 }
@@ -120,7 +121,7 @@ struct NodeProcess {
   }
 
   uint64_t incarnation = 0;
-  std::optional<Version> accepted = 0;
+  Version accepted = 0;
 };
 
 TEST(NodeLife, new_process_with_a_lower_incarnation_waits_only_while_the_last_may_run) {
@@ -169,18 +170,6 @@ TEST(NodeLife, frozen_process_never_displaces_its_successor) {
     restarted.wait_ms(1100);
     EXPECT_EQ(frozen.refusal(restarted, 4), ErrorCode::kStale);
   }
-}
-
-TEST(NodeLife, incarnations_order_the_processes_of_an_earlier_release) {
-  TestDirectory directory;
-  NodeProcess frozen{5};
-  ASSERT_FALSE(frozen.refusal(directory, 1));
-  directory.wait_ms(1100);
-  EXPECT_EQ((NodeProcess{4, std::nullopt}.refusal(directory, 2)), ErrorCode::kStale);
-  ASSERT_FALSE((NodeProcess{9, std::nullopt}.refusal(directory, 3)));
-  directory.wait_ms(1100);
-  EXPECT_EQ(frozen.refusal(directory, 4), ErrorCode::kStale);
-  EXPECT_FALSE(NodeProcess{3}.refusal(directory, 5));
 }
 
 TEST(NodeLife, two_incarnations_never_show_together) {

@@ -39,7 +39,7 @@ struct Encoder {
   }
 
   Encoded operator()(const Register& m) {
-    return encode_register(writer, m.info, m.is_first, m.protocol, m.seen, m.release, m.accepted);
+    return encode_register(writer, m.info, m.is_first, m.seen, m.release, m.accepted);
   }
   Encoded operator()(const Heartbeat& m) { return encode_heartbeat(writer, m.load); }
   Encoded operator()(const Report& m) { return records(Type::kReport, m.sequence, m.reports); }
@@ -71,10 +71,7 @@ struct Encoder {
     return records(Type::kSubscribed, m.cookie, m.changes);
   }
   Encoded operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
-  Encoded operator()(const ClusterFeatures& m) {
-    return encode_cluster_features(writer, m.features, m.trouble);
-  }
-  Encoded operator()(const Unknown&) { return encode_bare(writer, Type{0}, 0); }
+  Encoded operator()(const StoreTrouble& m) { return encode_store_trouble(writer, m.text); }
   Encoded operator()(const TopicMessage& m) { return encode_topic(writer, m); }
   Encoded operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }
   Encoded operator()(const Nodes& m) {
@@ -208,7 +205,7 @@ inline std::vector<Bytes> sample_messages() {
   nobody.info.node.node = 12;
   writer.add(nobody);
   keep(writer.finish());
-  keep(encode_cluster_features(writer, 0b101));
+  keep(encode_store_trouble(writer, "full"));
   return samples;
 }
 
@@ -223,18 +220,15 @@ inline bool decode_any(std::span<const std::byte> bytes) {
   Bytes again = copy(encode(writer, *message));
   // A struct with fields may have come with more or fewer than we write.
   if (std::holds_alternative<Register>(*message) || std::holds_alternative<Registered>(*message) ||
-      std::holds_alternative<Nodes>(*message) ||
-      std::holds_alternative<ClusterFeatures>(*message) ||
-      std::holds_alternative<Unknown>(*message)) {
+      std::holds_alternative<Nodes>(*message) || std::holds_alternative<StoreTrouble>(*message)) {
     OBJ_CHECK(copy(encode(writer, decode(again).value())) == again);
     return true;
   }
   const auto header = load<Header>(exact.data());
   auto written = load<Header>(again.data());
   written.clock = header.clock;
-  written.type |= header.type & kRequiredType;
   std::memcpy(again.data(), &written, sizeof written);
-  OBJ_CHECK(again == copy(bytes.first(header.message_bytes)));
+  OBJ_CHECK(again == exact);
   return true;
 }
 

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The wire format: what is encoded decodes to the same, and nothing else is accepted. Every sample
 // is cut, extended and damaged at each of its bytes; decode_any() checks that an accepted message
-// is exactly what the encoder makes of it.
+// is exactly what the encoder makes of it. A change of the bytes needs a higher kProtocol.
 #include <gtest/gtest.h>
 
 #include <iterator>
 #include <string_view>
 
-#include "directory/commit_messages.hh"
-#include "directory/delete_messages.hh"
-#include "directory/listed.hh"
 #include "directory/wire/messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/hex.hh"
@@ -47,7 +44,7 @@ TEST(Wire, has_a_sample_of_every_message_and_accepts_it) {
   }
   std::ranges::sort(seen);
   seen.erase(std::unique(seen.begin(), seen.end()), seen.end());
-  EXPECT_EQ(seen.size(), std::variant_size_v<Message> - 1) << "all but Unknown";
+  EXPECT_EQ(seen.size(), std::variant_size_v<Message>);
 }
 
 TEST(Wire, node_info_comes_back) {
@@ -102,7 +99,7 @@ TEST(Wire, bytes_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
   const auto at = [&](size_t offset) { return std::to_integer<unsigned>(bytes[offset]); };
   EXPECT_EQ(std::string(reinterpret_cast<const char*>(bytes.data()), 4), "OJDR");
-  EXPECT_EQ(at(4), 5u);  // version
+  EXPECT_EQ(at(4), 0u);  // reserved
   EXPECT_EQ(at(6), 3u);  // report
   EXPECT_EQ(at(8) + 256 * at(9), bytes.size());
   EXPECT_EQ(at(12), 64u);               // count
@@ -182,99 +179,6 @@ TEST(Wire, refuses_more_records_than_the_limits) {
       decode_any(encode_records<ObjectId>(writer, Type::kLookup, 1, lookups.first(kLookupIdsMax))));
 }
 
-TEST(Wire, tells_another_version_from_garbage) {
-  Bytes bytes = sample(Type::kHeartbeat);
-  put(bytes, 4, uint16_t{kVersion + 1});
-  EXPECT_EQ(refusal(bytes), ErrorCode::kVersion);
-  bytes = sample(Type::kHeartbeat);
-  put(bytes, 0, uint32_t{0});
-  EXPECT_EQ(refusal(bytes), ErrorCode::kInvalid);
-}
-
-TEST(Wire, skips_an_unknown_type_or_topic_unless_it_is_required) {
-  Bytes of_type = sample(Type::kReport);
-  put(of_type, offsetof(Header, type), uint16_t{99});
-  Bytes of_topic = sample(Type::kTopic);
-  put(of_topic, offsetof(Header, sequence), uint64_t{kTopics});
-  for (Bytes bytes : {of_type, of_topic}) {
-    EXPECT_TRUE(std::holds_alternative<Unknown>(decode(bytes).value()));
-    bytes[offsetof(Header, type) + 1] |= std::byte{kRequiredType >> 8};
-    EXPECT_EQ(refusal(bytes), ErrorCode::kVersion);
-  }
-  Bytes known = sample(Type::kReport);
-  known[offsetof(Header, type) + 1] |= std::byte{kRequiredType >> 8};
-  EXPECT_EQ(std::get<Report>(decode(known).value()).sequence, 17u);
-}
-
-TEST(Wire, skips_the_extensions_of_every_message_unless_one_is_required) {
-  const auto with = [](Bytes bytes, std::string_view extensions) {
-    std::ranges::copy(from_hex(extensions), std::back_inserter(bytes));
-    return bytes;
-  };
-  MessageWriter writer;
-  for (const Bytes& plain : sample_messages()) {
-    const Bytes extended = with(plain, "05 0200 abcd  06 0000");
-    EXPECT_EQ(copy(encode(writer, decode(extended).value())), plain);
-    EXPECT_EQ(refusal(with(plain, "05 0000  86 0000")), ErrorCode::kVersion);
-    EXPECT_EQ(refusal(with(plain, "05 0200 ab")), ErrorCode::kInvalid);
-  }
-}
-
-TEST(Wire, golden_bytes_of_a_listing_that_flushes) {
-  const std::string query =
-      "0100000000000000 1900 00 0f00 00 00000000 0000000000000000 0000 01000000 00 0000";
-  const ListRequest request{.tag = 1, .wants_flush = true};
-  EXPECT_EQ(to_hex(encode_record(request).bytes()),
-            to_hex(from_hex("2500 0100000000000000 1a00" + query.substr(21) + "00 01")));
-  EXPECT_TRUE(decode_record<ListRequest>(from_hex("2400" + query + "01")).value().wants_flush);
-  EXPECT_FALSE(decode_record<ListRequest>(from_hex("2300" + query)).value().wants_flush);
-  const std::string page =
-      "0100000000000000 00 1600 0000"
-      " 0f00 00 00000000 0000000000000000 0000 00 0000 01";
-  const ListAnswer answer{.tag = 1, .knows_delimiters = true, .has_flushed = true};
-  EXPECT_EQ(to_hex(encode_record(answer).bytes()),
-            to_hex(from_hex("2800 0100000000000000 00 1a00 0000 0f00 00 00000000 0000000000000000"
-                            " 0000 00 0000 00000000 01 01 00")));
-  EXPECT_TRUE(decode_record<ListAnswer>(from_hex("2300" + page + "01")).value().has_flushed);
-  EXPECT_FALSE(decode_record<ListAnswer>(from_hex("2200" + page)).value().has_flushed);
-}
-
-TEST(Wire, golden_bytes_of_a_replace) {
-  const std::string id(32, '0');
-  const ClaimMessage claim{.number = 1, .is_replacing = true, .version = 2};
-  EXPECT_EQ(to_hex(encode_record(claim).bytes()),
-            to_hex(from_hex("3600 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
-                            "0500 ffffffff 00 ffffffff 00 00 0000")));
-  const deletes::ReplaceResult replace{.put = {{}, 5}};
-  const std::string verdict_bytes = "1b00 1800" + id + "0500000000000000 00";
-  EXPECT_EQ(to_hex(encode_message(deletes::ToNode(replace)).bytes()),
-            to_hex(from_hex("02" + verdict_bytes)));
-  const deletes::ReplaceEnded ended{{1, {}, 4, 9, {3, true, false}}, replace, true};
-  EXPECT_EQ(to_hex(encode_message(deletes::ToLeader(ended)).bytes()),
-            to_hex(from_hex(
-                "03 6000 4000 0100000000000000" + id +
-                "0400000000000000 0900000000000000 1500 0300000000000000 01 00 0500 ffffffff 00" +
-                "00000000 00" + verdict_bytes + "01")));
-}
-
-TEST(Wire, golden_bytes_of_a_registration_are_read_whatever_version_the_header_has) {
-  const Bytes request = from_hex(
-      "4f4a4452 6300 0100 4a000000 00000000 0000000000000000 0000000000000000"
-      "2800 0c00 0500 6300 0300000000000000"
-      "1700 07000000 6300000000000000 0000004000000000 0100 78 00");
-  const auto node = std::get<Register>(decode(request).value());
-  EXPECT_EQ(node.protocol, (Protocol{5, 99, 3}));
-  EXPECT_EQ(node.info, (NodeInfo{{7, 99}, "x", 1 << 30}));
-  EXPECT_FALSE(node.is_first);
-  EXPECT_FALSE(node.accepted);
-  MessageWriter writer;
-  const Registered answer{1, 2, 3, RegisterStatus::kTaken, true, false, {6, 7}, {5, 5, 8}, 9, 10};
-  EXPECT_EQ(to_hex(encode_registered(writer, answer).subspan(sizeof(Header))),
-            to_hex(from_hex("4600 0c00 0500 0500 0800000000000000 04 0100000000000000"
-                            "0200000000000000 03000000 01 00 0600000000000000 0700000000000000"
-                            "0900000000000000 01 0a00000000000000")));
-}
-
 // {message, offset, a value of 16 bits that cannot be there}
 TEST(Wire, refuses_impossible_values) {
   const size_t record = sizeof(Header);
@@ -284,6 +188,10 @@ TEST(Wire, refuses_impossible_values) {
     uint16_t value;
   };
   const Case cases[] = {
+      {Type::kHeartbeat, 0, 0},  // magic
+      {Type::kHeartbeat, 4, 5},  // reserved
+      {Type::kReport, offsetof(Header, type), 99},
+      {Type::kTopic, offsetof(Header, sequence), kTopics},
       {Type::kHeartbeat, 16, 1},           // a number where there is none
       {Type::kHeartbeat, record + 12, 1},  // reserved
       {Type::kReport, record + 52, 0},     // kind
@@ -292,8 +200,8 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kReport, record + 32, 4},           // unknown flag
       {Type::kReport, record + 2 * 64 + 16, 1},  // sizes in a removal
       {Type::kReport, record + 2 * 64 + 32, 1},  // flags in a removal
-      {Type::kRegister, record + 18, 0},         // no node
-      {Type::kRegistered, record + 16, 6},       // status
+      {Type::kRegister, record + 4, 0},          // no node
+      {Type::kRegistered, record + 2, 5},        // status
       {Type::kNodes, record + 2, 0},             // status
       {Type::kNodes, record + 2, 4},
       {Type::kReported, record + 4, 1},

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The bytes of the messages between nodes and directories, which other releases rely on. A test
-// fails for a message of its variant that has none. Neighbouring fields differ, so a change of
-// their order shows, and an enum has its last value, so one that is inserted shows too.
-// docs/internals/versions.md says which changes are allowed, and where the other messages are.
+// The bytes of the messages between nodes and directories. A change of them needs a higher
+// kProtocol. A test fails for a message of its variant that has none. Neighbouring fields differ,
+// so a change of their order shows, and an enum has its last value, so one that is inserted shows
+// too.
 #include <gtest/gtest.h>
 
 #include <cstddef>
 #include <cstdint>
-#include <array>
 #include <cstring>
 #include <set>
 #include <span>
@@ -54,13 +53,6 @@ void expect_record(const Record& record, std::string_view golden) {
 }
 
 template <class Variant>
-void expect_older(const Variant& message, std::string_view golden) {
-  const auto decoded = decode_batch<Variant>(from_hex(golden)).value_or(std::vector<Variant>());
-  ASSERT_EQ(decoded.size(), 1U) << golden;
-  expect_bytes(encode_message(decoded.front()).bytes(), to_hex(encode_message(message).bytes()));
-}
-
-template <class Variant>
 class Goldens {
  public:
   void expect(const Variant& message, std::string_view golden) {
@@ -94,7 +86,7 @@ TEST(GoldenMessages, deletes) {
                    "0122001800a1a2000000000000000000000000000001000000000000000200000003000000");
   to_leader.expect(deletes::Applied{2, true}, "0205000200000001");
   to_leader.expect(
-      deletes::ReplaceEnded{request, {{kId, 5}, false}, true},
+      deletes::ReplaceEnded{request, {{kId, 5}}, true},
       "03600040000100000000000000a1a200000000000000000000000000000400000000000000090000"
       "00000000001500030000000000000001000500e90300000106000000011b001800a1a20000000000"
       "00000000000000000005000000000000000001");
@@ -111,7 +103,7 @@ TEST(GoldenMessages, deletes) {
                  "0000000000080000000103000000040000000500000000000000060000000000000007000000");
   to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kOvertaken, 2, 3},
                  "011500010000000000000005020000000000000003000000");
-  to_node.expect(deletes::ReplaceResult{{kId, 5}, true},
+  to_node.expect(deletes::ReplaceResult{{kId, 5}},
                  "021b001800a1a20000000000000000000000000000050000000000000001");
   to_node.expect(deletes::OrderRun{{kId}, {7}, {8}},
                  "8322000100a1a2000000000000000000000000000001000700000000000000010008000000");
@@ -136,11 +128,7 @@ std::string unpacked(std::vector<ByteWriter> parts) {
 
 TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
   namespace deletes = directory::deletes;
-  std::array<deletes::RunBatch<deletes::ToLeader>, 2> requests;
-  std::array<deletes::RunBatch<deletes::ToNode>, 2> orders;
-  requests[1].allow_runs(true);
-  orders[1].allow_runs(true);
-  for (size_t side = 0; side < 2; side++) {
+  const auto fill = [](auto& requests, auto& orders) {
     for (uint32_t at = 1; at < 5000; at++) {
       const auto is_odd = [at](uint32_t every) { return at > 2500 && at % every == 0; };
       ObjectId id = kId;
@@ -151,21 +139,27 @@ TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
       if (has_own && is_odd(23)) request.called = 0;
       if (is_odd(29)) request.own.deleter = kLimitedUser;
       request.is_repeat = is_odd(31);
-      requests[side].add(request);
-      if (is_odd(37)) requests[side].add(deletes::Reader{{id, at}, 2, 3});
+      requests.add(request);
+      if (is_odd(37)) requests.add(deletes::Reader{{id, at}, 2, 3});
       directory::FreeOrder order{directory::Tombstone::of_put(id, at, at + 1)};
       if (is_odd(7)) order.tombstone.from = 0;
       order.tombstone.is_staged = is_odd(11);
       order.writer = is_odd(13) ? 5 : directory::kNoNode;
-      orders[side].add(order);
-      if (is_odd(17)) orders[side].add(deletes::Answer{at, deletes::Answer::Outcome::kDone, 4});
-      if (is_odd(19)) orders[side].add(deletes::Answer{at, deletes::Answer::Outcome::kExpired, 4});
+      orders.add(order);
+      if (is_odd(17)) orders.add(deletes::Answer{at, deletes::Answer::Outcome::kDone, 4});
+      if (is_odd(19)) orders.add(deletes::Answer{at, deletes::Answer::Outcome::kExpired, 4});
     }
-  }
-  EXPECT_TRUE(unpacked<deletes::ToLeader>(requests[1].take()) ==
-              unpacked<deletes::ToLeader>(requests[0].take()));
-  EXPECT_TRUE(unpacked<deletes::ToNode>(orders[1].take()) ==
-              unpacked<deletes::ToNode>(orders[0].take()));
+  };
+  deletes::RunBatch<deletes::ToLeader> request_runs;
+  deletes::RunBatch<deletes::ToNode> order_runs;
+  directory::TopicBatch<deletes::ToLeader> requests;
+  directory::TopicBatch<deletes::ToNode> orders;
+  fill(request_runs, order_runs);
+  fill(requests, orders);
+  EXPECT_TRUE(unpacked<deletes::ToLeader>(request_runs.take()) ==
+              unpacked<deletes::ToLeader>(requests.take()));
+  EXPECT_TRUE(unpacked<deletes::ToNode>(order_runs.take()) ==
+              unpacked<deletes::ToNode>(orders.take()));
   EXPECT_FALSE(decode_batch<deletes::ToNode>(
       encode_message(deletes::ToNode(deletes::OrderRun{{kId}, {}, {}})).bytes()));
 }
@@ -176,25 +170,13 @@ TEST(GoldenMessages, members_to_the_leader) {
   all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true, 6},
              "002e0002000000000000000100180003000000000000000400000000000000050000000000000001"
              "010600000000000000");
-  expect_older(members::ToLeader(members::Hello{2, true, false, {3, 4, 5}, true, true}),
-               "00260002000000000000000100180003000000000000000400000000000000050000000000000001"
-               "01");
-  expect_older<members::ToLeader>(
-      members::Hello{2, true, false, {3, 4, 5}, true},
-      "00250002000000000000000100180003000000000000000400000000000000050000000000000001");
   all.expect(members::Ready{true}, "01010001");
   all.expect(members::Flushed{1}, "0208000100000000000000");
   all.expect(members::FlushWanted{2, true}, "0305000200000001");
-  expect_older<members::ToLeader>(members::FlushWanted{}, "030000");
-  all.expect(members::Ping{1}, "0408000100000000000000");
   all.expect(members::Goodbye{true, true}, "0502000101");
-  expect_older(members::ToLeader(members::Goodbye{true}), "05010001");
   all.expect(members::Forget{1, 2}, "060c00010000000000000002000000");
   all.expect(members::Confirm{1, {{kId, 2}}, true},
              "072500010000000000000001001800a1a20000000000000000000000000000020000000000000001");
-  expect_older<members::ToLeader>(
-      members::Confirm{1, {{kId, 2}}},
-      "072400010000000000000001001800a1a200000000000000000000000000000200000000000000");
   all.expect(members::Inherited{{{2, true}}, {{kId, 3, 0, 3}}},
              "083a0001000500020000000101002d00a1a200000000000000000000000000000300000000000000"
              "000000000000000003000000000000000000000000");
@@ -206,15 +188,12 @@ TEST(GoldenMessages, members_to_the_leader) {
 TEST(GoldenMessages, members_from_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToNode> all;
-  all.expect(members::Welcome{1, true}, "000900010000000000000001");
-  expect_older<members::ToNode>(members::Welcome{1}, "0008000100000000000000");
+  all.expect(members::Welcome{1}, "000900010000000000000001");
   all.expect(members::Absence{2, true}, "0105000200000001");
   all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
   all.expect(members::Admitted{}, "030000");
   all.expect(members::Flush{1, true}, "040900010000000000000001");
-  expect_older<members::ToNode>(members::Flush{1}, "0408000100000000000000");
   all.expect(members::Opened{}, "0d0000");
-  all.expect(members::Ping{1}, "0508000100000000000000");
   all.expect(members::Left{}, "060000");
   all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored},
              "070900010000000000000003");
@@ -228,72 +207,42 @@ TEST(GoldenMessages, members_from_the_leader) {
 }
 
 constexpr replication::Terms kTerms{true, false, replication::Fingerprint{kId, 7, false, true}};
-constexpr replication::Guest kGuest{1, 2, true, false, true, false, 3, 4};
-constexpr replication::Vacancy kVacancy{1, 2, 3, {4, 5}, {6, 7}};
+constexpr replication::Guest kGuest{1, 2, true, false, true, 3, 4};
+constexpr replication::Vacancy kVacancy{1, 2, {4, 5}, {6, 7}};
 
 TEST(GoldenMessages, replicas_to_the_directory) {
   Goldens<replication::ToDirectory> all;
   all.expect(replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false, true, 7},
              "00390004007261636b01020000000000000003000000000000000400000000000000050000000000"
              "0000060000000000000000010700000000000000");
-  expect_older<replication::ToDirectory>(
-      replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false, true},
-      "00310004007261636b01020000000000000003000000000000000400000000000000050000000000"
-      "000006000000000000000001");
-  expect_older<replication::ToDirectory>(
-      replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false},
-      "00300004007261636b01020000000000000003000000000000000400000000000000050000000000"
-      "0000060000000000000000");
   all.expect(
-      replication::Request{
-          kId,
-          9,
-          replication::Purpose::kTakeBack,
-          true,
-          2,
-          false,
-          {false, true, {}, replication::Guest{1, 2, true, false, true, false, 3, 4, 5}},
-          true},
+      replication::Request{kId,
+                           9,
+                           replication::Purpose::kTakeBack,
+                           true,
+                           2,
+                           false,
+                           {false, true, {}, replication::Guest{1, 2, true, false, true, 3, 4, 5}},
+                           true},
       "014900a1a2000000000000000000000000000009000000030102002e000001000128000100000000"
       "000000020000000000000001000100030000000000000004000000000000000500000001");
-  expect_older<replication::ToDirectory>(
-      replication::Request{
-          kId,
-          9,
-          replication::Purpose::kTakeBack,
-          true,
-          2,
-          false,
-          {false, true, {}, replication::Guest{1, 2, true, false, true, false, 3, 4, 5}}},
-      "014800a1a2000000000000000000000000000009000000030102002e000001000128000100000000"
-      "0000000200000000000000010001000300000000000000040000000000000005000000");
-  expect_older<replication::ToDirectory>(
-      replication::Request{kId, 9, replication::Purpose::kTakeBack, true, 2, false, kTerms},
-      "013900a1a2000000000000000000000000000009000000030102001f000100011a00a1a200000000"
-      "0000000000000000000007000000000000000001");
   all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut, "why"},
              "021e00a1a200000000000000000000000000000100000000000000050300776879");
-  expect_older<replication::ToDirectory>(
-      replication::OrderEnded{kId, 1, replication::Reply::kOtherPut},
-      "021900a1a20000000000000000000000000000010000000000000005");
   all.expect(replication::ListMembers{}, "030000");
   all.expect(kVacancy,
              "043c0001000000000000000200000000000000030000000000000010000400000000000000050000"
              "0000000000100006000000000000000700000000000000");
-  all.expect(replication::OrderAdvanced{kId, 2}, "061800a1a200000000000000000000000000000200000000000000");
+  all.expect(replication::OrderAdvanced{kId, 2},
+             "061800a1a200000000000000000000000000000200000000000000");
   all.expect(replication::Offer{kId, 9, kGuest},
              "053e00a1a20000000000000000000000000000090000002800010000000000000002000000000000"
              "00010001000300000000000000040000000000000000000000");
-  expect_older<replication::ToDirectory>(
-      replication::Offer{kId, 9, kGuest},
-      "053a00a1a20000000000000000000000000000090000002400010000000000000002000000000000"
-      "000100010003000000000000000400000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, replicas_from_the_directory) {
   const replication::Order order{
-      kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6, sample_source()};
+      kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 6, sample_source()};
   replication::Order urgent = order;
   urgent.is_urgent = true;
   Goldens<replication::ToNode> all;
@@ -302,36 +251,13 @@ TEST(GoldenMessages, replicas_from_the_directory) {
              "0020000100011a00a1a2000000000000000000000000000007000000000000000001000400000000"
              "0000000600000000000000013b000100000000000000020000000300000005000000000000000000"
              "060000000700000000000000080000000000000009000000000000000a0000000101");
-  expect_older<replication::ToNode>(
-      order,
-      "009600a1a20000000000000000000000000000090000000200000000000000050103000000000000"
-      "0020000100011a00a1a2000000000000000000000000000007000000000000000001000400000000"
-      "0000000600000000000000013b000100000000000000020000000300000005000000000000000000"
-      "060000000700000000000000080000000000000009000000000000000a00000001");
-  expect_older<replication::ToNode>(
-      order,
-      "009500a1a20000000000000000000000000000090000000200000000000000050103000000000000"
-      "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
-      "00000600000000000000013b00010000000000000002000000030000000500000000000000000006"
-      "0000000700000000000000080000000000000009000000000000000a00000001");
   all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain,
                                  replication::AnswerCode::kRival, 2, 3, 4, true, "why", true},
              "012900a1a20000000000000000000000000000090000000108020000000300000004000000010300"
              "77687901");
-  expect_older<replication::ToNode>(
-      replication::Answer{kId, 9, replication::Purpose::kDrain, replication::AnswerCode::kRival, 2,
-                          3, 4, true, "why"},
-      "012800a1a20000000000000000000000000000090000000108020000000300000004000000010300"
-      "776879");
-  expect_older<replication::ToNode>(
-      replication::Answer{kId, 9, replication::Purpose::kDrain, replication::AnswerCode::kRival, 2,
-                          3, 4, true},
-      "012300a1a2000000000000000000000000000009000000010802000000030000000400000001");
   all.expect(replication::HeirLost{}, "020000");
   all.expect(replication::Summary{2, 3, true, 4, "a", true},
              "031d000200000000000000030000000000000001040000000000000001006101");
-  expect_older<replication::ToNode>(replication::Summary{2, 3, true},
-                                    "0311000200000000000000030000000000000001");
   all.expect(replication::MemberInfo{2, "rack", true}, "040b000200000004007261636b01");
   all.expect(replication::GuestOrder{urgent, kGuest},
              "05c3009700a1a2000000000000000000000000000009000000020000000000000005010300000000"
@@ -339,21 +265,8 @@ TEST(GoldenMessages, replicas_from_the_directory) {
              "00000000000600000000000000013b00010000000000000002000000030000000500000000000000"
              "0000060000000700000000000000080000000000000009000000000000000a000000010128000100"
              "0000000000000200000000000000010001000300000000000000040000000000000000000000");
-  expect_older<replication::ToNode>(
-      replication::GuestOrder{order, kGuest},
-      "05c2009600a1a2000000000000000000000000000009000000020000000000000005010300000000"
-      "00000020000100011a00a1a200000000000000000000000000000700000000000000000100040000"
-      "00000000000600000000000000013b00010000000000000002000000030000000500000000000000"
-      "0000060000000700000000000000080000000000000009000000000000000a000000012800010000"
-      "00000000000200000000000000010001000300000000000000040000000000000000000000");
-  expect_older<replication::ToNode>(
-      replication::GuestOrder{order, kGuest},
-      "05bd009500a1a2000000000000000000000000000009000000020000000000000005010300000000"
-      "0000001f000100011a00a1a200000000000000000000000000000700000000000000000104000000"
-      "000000000600000000000000013b0001000000000000000200000003000000050000000000000000"
-      "00060000000700000000000000080000000000000009000000000000000a00000001240001000000"
-      "0000000002000000000000000100010003000000000000000400000000000000");
-  all.expect(replication::OrderAdvanced{kId, 2}, "071800a1a200000000000000000000000000000200000000000000");
+  all.expect(replication::OrderAdvanced{kId, 2},
+             "071800a1a200000000000000000000000000000200000000000000");
   all.expect(replication::Declined{kId, 9, kVacancy, true},
              "065300a1a20000000000000000000000000000090000003c00010000000000000002000000000000"
              "00030000000000000010000400000000000000050000000000000010000600000000000000070000"
@@ -373,9 +286,6 @@ TEST(GoldenMessages, commits) {
   to_leader.expect(
       commits::Staged{put, 1, replication::Reply::kOtherPut, "why"},
       "0228001800a1a2000000000000000000000000000005000000000000000100000000000000050300776879");
-  expect_older<commits::ToLeader>(
-      commits::Staged{put, 1, replication::Reply::kOtherPut},
-      "0223001800a1a200000000000000000000000000000500000000000000010000000000000005");
   to_leader.expect(commits::Commit{put},
                    "031a001800a1a200000000000000000000000000000500000000000000");
   to_leader.expect(commits::Abort{put},
@@ -396,40 +306,6 @@ TEST(GoldenMessages, commits) {
   to_node.expect(commits::Settled{}, "030000");
   to_node.expect(commits::Drop{put}, "041a001800a1a200000000000000000000000000000500000000000000");
   EXPECT_EQ(to_node.missing(), 0U);
-}
-
-// The fields that have been added since get their defaults.
-TEST(GoldenMessages, of_release_0_2_keep_their_meaning) {
-  namespace deletes = directory::deletes;
-  const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser}};
-  expect_older<deletes::ToLeader>(
-      request,
-      "003b000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
-      "0000001100030000000000000001000500e903000001");
-  expect_older<deletes::ToLeader>(
-      deletes::Reader{{kId, 1}, 2},
-      "011e001800a1a20000000000000000000000000000010000000000000002000000");
-  expect_older<deletes::ToLeader>(
-      deletes::ReplaceEnded{request, {{kId, 5}, false}, true},
-      "035b003b000100000000000000a1a200000000000000000000000000000400000000000000090000"
-      "00000000001100030000000000000001000500e9030000011b001800a1a200000000000000000000"
-      "0000000005000000000000000001");
-  expect_older<deletes::ToNode>(
-      directory::FreeOrder{{kId, 2, 1, 0}, 3, 4, {5, 6, 7}},
-      "0046002800a1a2000000000000000000000000000002000000000000000100000000000000000000"
-      "000000000003000000040000000500000000000000060000000000000007000000");
-  const replication::Order order{kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 4, 6};
-  expect_older<replication::ToNode>(
-      order,
-      "005700a1a20000000000000000000000000000090000000200000000000000050103000000000000"
-      "001f000100011a00a1a2000000000000000000000000000007000000000000000001040000000000"
-      "00000600000000000000");
-  expect_older<replication::ToNode>(
-      replication::GuestOrder{order, kGuest},
-      "057f005700a1a2000000000000000000000000000009000000020000000000000005010300000000"
-      "0000001f000100011a00a1a200000000000000000000000000000700000000000000000104000000"
-      "00000000060000000000000024000100000000000000020000000000000001000100030000000000"
-      "00000400000000000000");
 }
 
 TEST(GoldenMessages, scopes) {
@@ -471,11 +347,6 @@ TEST(GoldenMessages, losses_and_progress) {
               "011500a1a200000000000000000000000000000402000000");
   directory::Health health{
       1, {2}, 3, 4, 5, "why", {{6, 7, 8, 9, 10, 11, 12, "e"}}, {{13, 14, "u", 15, 16, 17}}};
-  expect_older(wire::LossNews(health),
-               "027f0001000000010002000000030000000000000004000000000000000500000000000000030077"
-               "68790133000600000007000000080000000000000009000000000000000a000000000000000b0000"
-               "00000000000c00000000000000010065011f000d0000000e0000000100750f000000000000001000"
-               "00000000000011000000");
   health.gap_count = 18;
   health.gaps = {{19, true, 20, {"f/"}}};
   news.expect(health,
@@ -483,9 +354,6 @@ TEST(GoldenMessages, losses_and_progress) {
               "68790133000600000007000000080000000000000009000000000000000a000000000000000b0000"
               "00000000000c00000000000000010065011f000d0000000e0000000100750f000000000000001000"
               "0000000000001100000012000000010013001300000001140000000000000001000200662f");
-  expect_older(wire::LossNews(directory::Health{1, {2}, 3, 4, 5, "why"}),
-               "02270001000000010002000000030000000000000004000000000000000500000000000000030077"
-               "6879");
   EXPECT_EQ(news.missing(), 0U);
 
   Goldens<wire::ProgressMessage> progress;
@@ -510,14 +378,6 @@ TEST(GoldenMessages, claims_and_names) {
   expect_record(directory::ListRequest{2, query, true},
                 "2e000200000000000000230001010061140002030000000400000000000000050061667465720500"
                 "00000201002f0001");
-  EXPECT_EQ(
-      decode_record<directory::ListRequest>(
-          from_hex(
-              "2d000200000000000000220001010061140002030000000400000000000000050061667465720500"
-              "00000201002f01"))
-          .value_or(directory::ListRequest())
-          .query,
-      query);
   const ListedObject object{.id = kId,
                             .state = ListedState::kPrefix,
                             .data_bytes = 1,
@@ -527,17 +387,8 @@ TEST(GoldenMessages, claims_and_names) {
                             .attributes = wire::sample_attributes(2),
                             .last_node = 6};
   ListPage page{.error = "why", .next = cursor, .is_ordered = true, .objects = {object}};
-  EXPECT_EQ(
-      decode_record<directory::ListAnswer>(
-          from_hex(
-              "72000200000000000000006500030077687914000203000000040000000000000005006166746572"
-              "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
-              "000000000000160001000100020000000000000000000000000000006e6e060000000100"))
-          .value_or(directory::ListAnswer())
-          .page,
-      page);
   page.gaps = kGapAway;
-  expect_record(directory::ListAnswer{2, false, page, true, false, true},
+  expect_record(directory::ListAnswer{2, false, page, true},
                 "77000200000000000000006900030077687914000203000000040000000000000005006166746572"
                 "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
                 "000000000000160001000100020000000000000000000000000000006e6e06000000080000000100"
@@ -553,25 +404,20 @@ void expect_fixed(std::span<const std::byte> bytes, std::string_view golden) {
 TEST(GoldenMessages, fixed_ones_to_the_directory) {
   using enum wire::Type;
   wire::MessageWriter writer;
-  expect_fixed(wire::encode_register(writer, wire::sample_info(), true, {5, 6, 7},
-                                     {{1, 2}, {3, 4, 5}}, "r", 8),
-               "4f4a4452050001008f00000000000000000000000000000000000000000000006d000c0005000600"
-               "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
-               "5d3a37303030012a0001000000000000000200000000000000180003000000000000000400000000"
-               "0000000500000000000000010072010800000000000000");
-  // Release 0.2 ends it earlier.
-  EXPECT_TRUE(wire::decode_any(
-      from_hex("4f4a44520500010057000000000000000000000000000000000000000000000035000c0005000600"
-               "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
-               "5d3a3730303001")));
+  expect_fixed(
+      wire::encode_register(writer, wire::sample_info(), true, {{1, 2}, {3, 4, 5}}, "r", 8),
+      "4f4a4452000001008f00000000000000000000000000000000000000000000006d000c0005000600"
+      "0700000000000000240007000000630000000000000000000040000000000e005b666538303a3a31"
+      "5d3a37303030012a0001000000000000000200000000000000180003000000000000000400000000"
+      "0000000500000000000000010072010800000000000000");
   expect_fixed(wire::encode_heartbeat(writer, {1, 2}),
-               "4f4a4452050002003000000000000000000000000000000000000000000000000100000000000000"
+               "4f4a4452000002003000000000000000000000000000000000000000000000000100000000000000"
                "0200000000000000");
   // Held, removed, spilled, no longer stored, and on shared storage.
   const std::vector reports{wire::sample_report(2), wire::sample_report(3), wire::sample_report(4),
                             wire::sample_report(7), wire::sample_report(8)};
   expect_fixed(wire::encode_records<directory::CopyReport>(writer, kReport, 9, reports),
-               "4f4a445205000300a501000005000000090000000000000000000000000000000200000000000000"
+               "4f4a445200000300a501000005000000090000000000000000000000000000000200000000000000"
                "0000000000000000c80000000000000080000000000000000100fdffffffffff020000003e000000"
                "09000000010016000a00000000000000030000000000000000000000000000000000000000000000"
                "000000000000000000000f0000000000000000000000000003000000020000000000000000000000"
@@ -583,29 +429,29 @@ TEST(GoldenMessages, fixed_ones_to_the_directory) {
                "0000000000000000000000006e6e01000100040000000000000000000000000000006e6e6e6e0100"
                "0100080000000000000000000000000000006e6e6e");
   expect_fixed(wire::encode_bare(writer, kInventoryBegin, 9),
-               "4f4a445205000400200000000000000009000000000000000000000000000000");
+               "4f4a445200000400200000000000000009000000000000000000000000000000");
   expect_fixed(wire::encode_bare(writer, kInventoryEnd, 9),
-               "4f4a445205000500200000000000000009000000000000000000000000000000");
+               "4f4a445200000500200000000000000009000000000000000000000000000000");
   expect_fixed(wire::encode_records<ObjectId>(writer, kLookup, 9, {&kId, 1}),
-               "4f4a445205000600300000000100000009000000000000000000000000000000a1a2000000000000"
+               "4f4a445200000600300000000100000009000000000000000000000000000000a1a2000000000000"
                "0000000000000000");
   expect_fixed(wire::encode_records<ObjectId>(writer, kSubscribe, 9, {&kId, 1}),
-               "4f4a445205000700300000000100000009000000000000000000000000000000a1a2000000000000"
+               "4f4a445200000700300000000100000009000000000000000000000000000000a1a2000000000000"
                "0000000000000000");
   expect_fixed(wire::encode_records<ObjectId>(writer, kUnsubscribe, 9, {&kId, 1}),
-               "4f4a445205000800300000000100000009000000000000000000000000000000a1a2000000000000"
+               "4f4a445200000800300000000100000009000000000000000000000000000000a1a2000000000000"
                "0000000000000000");
   const std::vector<uint32_t> nodes{2, 3};
   expect_fixed(wire::encode_records<uint32_t>(writer, kNodeQuery, 9, nodes),
-               "4f4a445205000a002800000002000000090000000000000000000000000000000200000003000000");
+               "4f4a445200000a002800000002000000090000000000000000000000000000000200000003000000");
   expect_fixed(wire::encode_node_list(writer, 9, 2),
-               "4f4a445205000b002800000000000000090000000000000000000000000000000200000000000000");
+               "4f4a445200000b002800000000000000090000000000000000000000000000000200000000000000");
   expect_fixed(wire::encode_topic(writer, {directory::Topic::kRoom, from_hex("b1b2")}),
-               "4f4a445205000d00220000000000000008000000000000000000000000000000b1b2");
+               "4f4a445200000d00220000000000000008000000000000000000000000000000b1b2");
   wire::MessageWriter bundle;
   wire::add_to_bundle(bundle, from_hex("b1b2"));
   expect_bytes(bundle.finish(),
-               "4f4a4452050010002400000000000000000000000000000000000000000000000200b1b2");
+               "4f4a4452000010002400000000000000000000000000000000000000000000000200b1b2");
 }
 
 TEST(GoldenMessages, fixed_ones_from_the_directory) {
@@ -616,7 +462,7 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
   writer.add_body(wire::ReportedBody{3, 0});
   writer.add(kId);
   expect_fixed(writer.finish(),
-               "4f4a4452050083003800000001000000090000000000000000000000000000000300000000000000"
+               "4f4a4452000083003800000001000000090000000000000000000000000000000300000000000000"
                "a1a20000000000000000000000000000");
   writer.begin(kLocated, 9);
   writer.add(wire::sample_answer(2));
@@ -625,7 +471,7 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
   silent.last_holder = 2;
   writer.add(silent);
   expect_fixed(writer.finish(),
-               "4f4a445205008600b60000000200000009000000000000000000000000000000d007000000000000"
+               "4f4a445200008600b60000000200000009000000000000000000000000000000d007000000000000"
                "02000000220000000200000001021600070000000000000040000000000000000000feffffffffff"
                "0000000000010000010000000800000080000000000000000100fdffffffffff0000000000020000"
                "020000000900000001000100020000000000000000000000000000006e6e00000000000000000000"
@@ -633,13 +479,13 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
   const std::vector changes = wire::sample_changes();
   const std::span all(changes);
   expect_fixed(wire::encode_records<LocationChange>(writer, kSubscribed, 9, all.first(2)),
-               "4f4a445205008700c000000002000000090000000000000000000000000000000100000000000000"
+               "4f4a445200008700c000000002000000090000000000000000000000000000000100000000000000"
                "000000000000000001000000000000000200000003000000000000000000000006007c0000000000"
                "000000000004000004000000ffffffff010001000000000000000000000000000100000000000000"
                "00000000000000000100000000000000020000000300000040010000000000000000faffffffffff"
                "0000000000050000050000000c00000001000200000000000000000000000000");
   expect_fixed(wire::encode_records<LocationChange>(writer, kChanges, 0, all.subspan(2)),
-               "4f4a4452050088002601000003000000000000000000000000000000000000000200000000000000"
+               "4f4a4452000088002601000003000000000000000000000000000000000000000200000000000000"
                "00000000000000000100000000000000020000000300000080010000000000000300f9ffffffffff"
                "0000000000060000060000000d000000020000001600000004000000000000000300000000000000"
                "00000000000000000000000000000000000000000000000040000000000000000000feffffffffff"
@@ -649,20 +495,17 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
                "0000000000000000000000006e6e");
   const std::vector<directory::PromoteOrder> orders{{kId, 2, 3}};
   expect_fixed(wire::encode_records<directory::PromoteOrder>(writer, kPromoteOrders, 0, orders),
-               "4f4a445205008c00400000000100000000000000000000000000000000000000a1a2000000000000"
+               "4f4a445200008c00400000000100000000000000000000000000000000000000a1a2000000000000"
                "000000000000000002000000000000000300000000000000");
   writer.begin(kNodes, 9);
   writer.add(directory::NodeAnswer{directory::NodeStatus::kDead, wire::sample_info(), {3, 4}, "r"});
   expect_fixed(writer.finish(),
-               "4f4a445205008b005800000001000000090000000000000000000000000000003600022400070000"
+               "4f4a445200008b005800000001000000090000000000000000000000000000003600022400070000"
                "00630000000000000000000040000000000e005b666538303a3a315d3a3730303003000000000000"
                "0004000000010072");
-  expect_fixed(wire::encode_cluster_features(writer, 5, "t"),
-               "4f4a445205008d002d00000000000000000000000000000000000000000000000b00050000000000"
+  expect_fixed(wire::encode_store_trouble(writer, "t"),
+               "4f4a445200008d002d00000000000000000000000000000000000000000000000b00050000000000"
                "0000010074");
-  EXPECT_TRUE(wire::decode_any(
-      from_hex("4f4a445205008d002a00000000000000000000000000000000000000000000000800050000000000"
-               "0000")));
 }
 
 TEST(GoldenMessages, reads) {

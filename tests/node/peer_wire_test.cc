@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/peer_wire_test.cc -- the messages between nodes, as bytes.
+// A change of the golden bytes needs a higher kProtocol.
 #include "node/base/peer_wire.hh"
 
 #include <gtest/gtest.h>
@@ -50,23 +51,6 @@ TEST(PeerWire, golden_bytes_of_each_message) {
       "00460001000000000000000000000000000000012f0000100000000000000800"
       "0000050000006200000000000000000040000000000000000300000000000000"
       "060000000101010061140002000000000000000000000000000000000000000100");
-}
-
-TEST(PeerWire, release_0_2_wants_no_bytes_and_shows_no_put) {
-  const auto decoded = [](const char* hex) {
-    return decode_batch<Message>(from_hex(hex)).value().at(0);
-  };
-  const auto query = std::get<HolderQuery>(
-      decoded("021e00070000000000000003000000010001000000000000000000000000000000"));
-  EXPECT_EQ(query.ids, std::vector{id_number(1)});
-  EXPECT_FALSE(query.wants_bytes || query.is_for_ranges || query.wants_bytes_by_rdma);
-  const auto answer = std::get<HolderAnswer>(
-      decoded("0375000700000000000000020000001400000000000000630000000000000002"
-              "00420001000000000000000000000000000000012f0000100000000000000800"
-              "0000050000006200000000000000000040000000000000000300000000000000"
-              "060000000111000200000000000000000000000000000000"));
-  EXPECT_EQ(answer.entries.at(0).held->copy.slot, 6U);
-  EXPECT_FALSE(answer.entries.at(0).is_shown || answer.is_by_rdma);
 }
 
 TEST(PeerWire, the_answer_to_the_longest_query_fits_into_a_message) {

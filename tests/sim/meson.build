@@ -18,7 +18,6 @@ gtest_programs += {
     'whole_counts',
     'whole_flushes',
     'whole_gaps',
-    'whole_gates',
     'whole_hints',
     'whole_kept',
     'whole_limit',

@@ -98,10 +98,6 @@ class WholeCluster {
         now_ns_, started.store.get());
     started.endpoint->set_handler(*started.server);
   }
-  // REQUIRES: it has just started.
-  void offer_gate(size_t index, std::function<void()> close) {
-    directories_[index].server->offer_gate(std::move(close));
-  }
   void freeze_directory(bool frozen, size_t index = 0) {
     directories_[index].endpoint->frozen = frozen;
   }

@@ -618,7 +618,7 @@ TEST_F(Deletes, of_a_failed_put_spare_the_put_of_a_node_with_the_same_clock) {
   const Version failing_version = node(1).store.look_up(whole_id(1))->placement.version;
   node(2).store.clock().observe(failing_version - 1);
   ASSERT_EQ(await(2, seal(2, {})).completion.outcome, Outcome::kOk);
-  // A leader of release 0.2 tells puts apart by nothing else.
+  // A PutName tells puts apart by nothing else.
   EXPECT_NE(node(2).store.look_up(whole_id(1))->placement.version, failing_version);
   ASSERT_NE(await(1, failing).completion.outcome, Outcome::kOk);
   cluster.run_ms(1000);

@@ -266,19 +266,6 @@ TEST_F(Flushes, hold_up_a_grant_until_all_have_the_jump_of_the_clock) {
   }
 }
 
-TEST_F(Flushes, always_ask_a_node_of_an_earlier_release_and_all_at_its_wish) {
-  options.at(3).withheld_features = directory::wire::kFeatureClosing;
-  start();
-  ASSERT_EQ(put(3, 1), Outcome::kOk);
-  close_all();
-  EXPECT_FALSE(is_closed(3));
-  EXPECT_EQ(erase_unknown(), Nodes{3});
-  get(4, 1, 3);
-  evict(3, 1);
-  cluster.run_ms(20);
-  EXPECT_EQ(erase_unknown().size(), kNodes);
-}
-
 class Opening : public Flushes {
  protected:
   // Node 3 has sealed a put, whose Open the leader has not seen.

@@ -24,11 +24,9 @@ class Hinted : public ::testing::Test {
   static constexpr uint64_t kMs = 1'000'000;
   static constexpr size_t kBytes = 8;
 
-  void start(uint64_t withheld_features = 0) {
+  void start() {
     for (const uint32_t number : {kReader, kHolder, kOther}) {
-      cluster.start_node(
-          number,
-          {.arena_bytes = 4 << 20, .slots = 32'768, .withheld_features = withheld_features});
+      cluster.start_node(number, {.arena_bytes = 4 << 20, .slots = 32'768});
     }
     reader().range_lanes = std::make_shared<session::RangeLane[]>(1);
     ASSERT_TRUE(cluster.settle());
@@ -140,14 +138,6 @@ TEST_F(Hinted, a_reader_that_keeps_up_with_its_writer_seldom_reads_ahead) {
     ASSERT_EQ(read(id), kHolder);
   }
   EXPECT_EQ(reader().objects.hint_fetcher.blocks(), 1U);
-}
-
-TEST_F(Hinted, nodes_of_an_earlier_release_are_not_asked_to_read_ahead) {
-  start(directory::wire::kFeatureReadAhead);
-  put(kHolder, 1, 10);
-  for (const uint32_t id : {1U, 2U, 1U, 2U}) ASSERT_EQ(read(id), kHolder);
-  EXPECT_EQ(questions, 2U);
-  EXPECT_EQ(reader().objects.hint_fetcher.blocks(), 0U);
 }
 
 TEST_F(Hinted, a_malformed_or_foreign_answer_costs_its_connection_and_leaves_no_hint) {
@@ -278,13 +268,6 @@ TEST_F(Hinted, a_ticket_finds_a_put_that_is_not_reported_although_its_holder_is_
   cluster.kill_directory();
   put(kHolder, 100, 200);
   EXPECT_EQ(read(100, {.ticket = kHolder, .count = 200}), kHolder);
-}
-
-TEST_F(Hinted, an_answer_that_did_not_fit_is_no_fast_miss) {
-  start(directory::wire::kFeatureBriefLookups);
-  put(kHolder, 1, 128, {.name = std::string(1'000, 'x')});
-  EXPECT_EQ(read(1, {.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_MISS_FAST, .count = 128}), kHolder);
-  EXPECT_GT(questions, 1U);
 }
 
 TEST_F(Hinted, a_read_that_waits_subscribes_and_ends_with_the_put) {

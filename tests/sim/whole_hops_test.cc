@@ -22,12 +22,10 @@ constexpr GetHints kExpectedAtTwo{.holder = 2, .is_expected = true};
 class Hops : public testing::Test {
  protected:
   // Afterwards node 1 has read from the others.
-  void start(uint64_t withheld_at_3 = 0) {
+  void start() {
     cluster.fabric.via = ReadVia::kUcx;
     for (const uint32_t number : {1U, 2U, 3U}) {
-      WholeNodeOptions options{.warm_connections = 1};
-      options.withheld_features = number == 3 ? withheld_at_3 : 0;
-      cluster.start_node(number, options);
+      cluster.start_node(number, {.warm_connections = 1});
     }
     cluster.step_ns = 1'000'000;
     cluster.run_ms(2500);
@@ -153,15 +151,6 @@ TEST_F(Hops, only_a_ticket_that_waits_is_parked_and_it_delays_no_miss) {
   }
 }
 
-TEST_F(Hops, no_ask_is_parked_beside_an_earlier_release) {
-  start(directory::wire::kFeatureParking);
-  const uint32_t tag = get(1, kExpectedAtTwo);
-  cluster.run_ms(5);
-  EXPECT_EQ(parked(), 0U);
-  put(2, 1);
-  EXPECT_TRUE(has_read(tag, 1));
-}
-
 TEST_F(Hops, a_holder_parks_a_bounded_number_of_asks) {
   start();
   peer_wire::HolderQuery query{.reader = 1, .wait = peer_wire::HolderQuery::Wait::kQuietly};
@@ -258,11 +247,6 @@ TEST_F(Hops, a_holder_gets_one_notice_of_use_in_10_ms_and_the_first_at_once) {
 TEST_F(Hops, deletes_travel_as_runs) {
   start();
   EXPECT_LT(bytes_of_deletes(), 50 * 50U);
-}
-
-TEST_F(Hops, a_holder_of_an_earlier_release_gets_single_orders) {
-  start(directory::wire::kFeatureDeleteRuns);
-  EXPECT_GT(bytes_of_deletes(), 50 * 78U);
 }
 
 }  // namespace

@@ -248,13 +248,11 @@ std::string bytes_of(const Record& record) {
   return {reinterpret_cast<const char*>(out.bytes().data()), out.size()};
 }
 
+// A change of these bytes needs a higher kProtocol.
 TEST(LimitMessages, golden) {
   using namespace std::string_literals;
   EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4, 5, 6}),
             "\32\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0\5\0\0\0\6\0\0\0\0\0\0\0"s);
-  const std::string older = "\16\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0"s;
-  EXPECT_EQ(bytes_of(decode_record<directory::RoomNotice>(std::as_bytes(std::span(older))).value()),
-            bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4}));
   EXPECT_EQ(bytes_of(directory::RoomAnswer{1, 2}), "\20\0\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
   EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\33\0\0"s + cursor + "\1\0\0\0\0\1\0/\0"s);

@@ -268,22 +268,6 @@ TEST_F(Turnover, absent_members_do_not_slow_scopes_down) {
   EXPECT_LT(cluster_.now_ns() - began_ns, to_ns(50));
 }
 
-TEST_F(Turnover, a_former_member_of_an_old_release_holds_no_feature_back) {
-  begin(2);
-  cluster_.start_node(3, {.withheld_features = directory::wire::kFeatureRestarts});
-  ASSERT_TRUE(cluster_.settle());
-  cluster_.kill_node(3);
-  const auto has_feature = [&] {
-    cluster_.run_ms(2 * uint64_t{kLossMs});
-    return (node(1).objects.directory.cluster_features() & directory::wire::kFeatureRestarts) != 0;
-  };
-  EXPECT_FALSE(has_feature());
-  ASSERT_TRUE(becomes_former(3));
-  EXPECT_TRUE(has_feature());
-  change_leader();
-  EXPECT_TRUE(has_feature());
-}
-
 TEST_F(Turnover, a_former_member_without_its_journal_serves_nothing_that_was_deleted) {
   begin();
   cluster_.kill_node(4);

@@ -76,8 +76,6 @@ struct WholeNodeOptions {
   uint32_t warm_connections = 0;
   uint32_t hints_max = 4096;
   std::vector<std::string> directories = {"directory:1"};
-  uint64_t withheld_features = 0;      // of the directory's protocol, as if one side were older
-  std::function<void()> close_gate{};  // empty: it has no gate
   // Its storage, which outlives it; null: it has none.
   FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
@@ -320,11 +318,6 @@ class WholeNode {
     result.seed = seed;
     result.unconfirmed = options.unconfirmed;
     result.directory.addresses = options.directories;
-    result.directory.link.protocol.features &= ~options.withheld_features;
-    if (options.close_gate) {
-      result.directory.link.protocol.features |= directory::wire::kFeatureGate;
-      result.directory.on_all_gated = options.close_gate;
-    }
     result.directory.node = {
         .node = self, .address = address_of(self.node), .arena_bytes = options.arena_bytes};
     return result;

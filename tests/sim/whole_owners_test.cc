@@ -34,9 +34,8 @@ class Owners : public testing::Test {
     EXPECT_TRUE(cluster.settle());
   }
 
-  void start(uint32_t number, uint64_t withheld_features = 0) {
+  void start(uint32_t number) {
     WholeNodeOptions options;
-    options.withheld_features = withheld_features;
     options.disk = &disks[number];
     options.journal_disk = &journals[number];
     cluster.start_node(number, options);
@@ -162,18 +161,6 @@ TEST_F(Owners, a_user_cannot_delete_what_a_node_may_have_that_this_leader_has_no
   cluster.run_ms(5'000);
   EXPECT_TRUE(holds(2, 7));
   EXPECT_EQ(remove(kBob, 1, 10), Outcome::kOk);
-}
-
-TEST_F(Owners, without_the_feature_a_user_deletes_only_what_the_node_can_check) {
-  start(4, directory::wire::kFeatureOwners);
-  ASSERT_TRUE(cluster.settle());
-  put(kAlice, 1, 1);
-  put(kAlice, 4, 2);
-  EXPECT_EQ(remove(kAlice, 4, 1), Outcome::kUnavailable);
-  EXPECT_THAT(last.detail, HasSubstr("the feature \"owners\""));
-  EXPECT_TRUE(holds(1, 1));
-  EXPECT_EQ(remove(kAlice, 4, 2), Outcome::kOk);
-  EXPECT_EQ(remove(kRoot, 4, 1), Outcome::kOk);
 }
 
 TEST_F(Owners, a_user_removes_the_own_pin_of_anothers_object_and_no_other) {

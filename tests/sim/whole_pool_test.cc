@@ -82,15 +82,6 @@ TEST_F(Pool, a_new_leader_pools_although_a_member_is_dead) {
   EXPECT_EQ(fill(1, 0, kRoom + 4, kKept), kRoom + 4);
 }
 
-TEST_F(Pool, nothing_moves_while_a_member_lacks_the_feature) {
-  WholeNodeOptions old = pooled();
-  old.withheld_features = directory::wire::kFeaturePool;
-  start({pooled(), pooled(), old});
-  timeout_ms = 500;
-  EXPECT_EQ(fill(1, 0, kRoom + 1, kKept), kRoom);
-  EXPECT_PRED_FORMAT2(IsSubstring, "until all run this release", put(1, 100, kKept).detail);
-}
-
 TEST_P(AnyRetention, one_node_fills_the_cluster_and_reads_it_back) {
   start({pooled(), pooled(128), pooled(128)});
   constexpr uint32_t kCount = 200;

@@ -946,18 +946,6 @@ TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_an
   EXPECT_EQ(read(2), 7U);
 }
 
-TEST_F(Replace, beside_a_node_without_commits_only_one_with_replicas_fails) {
-  options[3].withheld_features = directory::wire::kFeatureCommits;
-  start_and_settle({1, 2, 3});
-  for (uint32_t at = 1; at <= 3; at++) {
-    ASSERT_EQ(put(at, at, replacing(1, true)), Outcome::kOk) << why;
-    EXPECT_EQ(put(at, 9, replacing(2)), Outcome::kUnavailable);
-    EXPECT_NE(why.find("upgrade"), std::string::npos) << why;
-    EXPECT_FALSE(is_unknown);
-    expect_everywhere(at);
-  }
-}
-
 TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value) {
   start_and_settle({1});
   ASSERT_EQ(put(1, 1, replacing(1, true)), Outcome::kOk);
@@ -971,24 +959,6 @@ TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value)
   start_and_settle({1});
   cluster.run_ms(1000);
   expect_everywhere(1);
-}
-
-TEST_F(Replace, it_needs_the_feature_on_all_members_and_a_new_leader_knows_the_absent_ones) {
-  options[3].withheld_features = directory::wire::kFeatureReplace;
-  start_and_settle({1, 2, 3});
-  const auto lose_node_and_leader = [&] {
-    cluster.kill_node(3);
-    cluster.start_directory();
-    cluster.run_ms(5000);
-  };
-  EXPECT_EQ(put(1, 1), Outcome::kUnavailable);
-  EXPECT_NE(why.find("a member lacks it"), std::string::npos) << why;
-  lose_node_and_leader();
-  EXPECT_EQ(put(1, 1), Outcome::kUnavailable);
-  options[3].withheld_features = 0;
-  start_and_settle({3});
-  lose_node_and_leader();
-  EXPECT_EQ(put(1, 1), Outcome::kOk) << why;
 }
 
 TEST_F(Replace, a_crash_before_a_durable_replace_is_stored_leaves_the_old_value) {

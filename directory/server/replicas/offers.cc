@@ -33,17 +33,6 @@ void Offers::decline(Job& job, const Waiter& waiter) {
   if (!job.waiters.empty()) state_.make_ready(job);
 }
 
-// A node of release 0.3 stops by offers. It cannot wait for a repair, so its copy moves also if
-// other replicas are missing.
-PutView Offers::as_it_stands(const Job& job, PutView put, NodeId giver) const {
-  const auto others = std::ranges::count_if(put.primaries, [&](NodeId node) {
-    return node != giver && state_.takes_copies(node) &&
-           std::ranges::find(job.refusals, node, &Refusal::node) == job.refusals.end();
-  });
-  put.replicas = std::min(put.replicas, static_cast<uint32_t>(others) + 1);
-  return put;
-}
-
 // The giver's copy is a surplus once a host and the other replicas have confirmed theirs. It is
 // released by the rule of Repairs::trim(). After an order that came too late, they confirm again.
 void Offers::hand_on(Job& job, const PutView& put, const Waiter& waiter, const Guest& guest) {

@@ -17,7 +17,6 @@ class Offers {
   Offers(ReconcilerState& state, Orders& orders) : state_(state), orders_(orders) {}
 
   void decline_misplaced(Job& job, const std::optional<PutView>& put);
-  PutView as_it_stands(const Job& job, PutView put, NodeId giver) const;
   // The call may remove the waiter from the job, so `waiter` and `guest` must be copies.
   void hand_on(Job& job, const PutView& put, const Waiter& waiter, const Guest& guest);
   void wake_crowded();

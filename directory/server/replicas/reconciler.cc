@@ -269,8 +269,7 @@ void Reconciler::reconcile(Job& job) {
       orders_.drop(job);
     }
   } else if (const std::optional<Guest> guest = waiter->guest) {
-    offers_.hand_on(job, guest->is_rescued ? offers_.as_it_stands(job, *put, waiter->node) : *put,
-                    Waiter(*waiter), *guest);
+    offers_.hand_on(job, *put, Waiter(*waiter), *guest);
   } else if (waiter->is_take_back()) {
     requests_.take_back(job, *put, Waiter(*waiter));
   } else {

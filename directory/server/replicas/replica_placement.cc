@@ -69,9 +69,7 @@ bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest
   }
   uint64_t room_bytes =
       fit == Fit::kFree ? vacancy.free_bytes : member.state.capacity_bytes / kDisplacedShare;
-  if (guest.is_kept) {
-    room_bytes = std::min(room_bytes, guest.is_rescued ? vacancy.rescue_bytes : vacancy.kept_bytes);
-  }
+  if (guest.is_kept) room_bytes = std::min(room_bytes, vacancy.kept_bytes);
   return member.promised_bytes > 0 &&
          capped(member.promised_bytes) + capped(guest.bytes) > capped(room_bytes);
 }

@@ -92,12 +92,6 @@ void Requests::secure(Job& job, const PutView& put, const Waiter& waiter) {
     job.terms.must_store |= put.is_durable;
     renew_orders(job, action);
   }
-  // Only a node of release 0.2 publishes a replacing put before it has its replicas.
-  if (waiter.is_put() && put.is_replacing) {
-    log::warn("replace_refused", {{"node", waiter.node},
-                                  {"mend", "upgrade that node to replace objects with replicas"}});
-    return finish(job, {.id = job.id, .code = AnswerCode::kUnknown});
-  }
   if (refuser(job, Reply::kDamaged) != kNoNode) {
     return finish(job, {.id = job.id, .code = AnswerCode::kDamaged});
   }

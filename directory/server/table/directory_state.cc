@@ -22,13 +22,13 @@ Result<bool> is_next(const NodeEntry& node, uint64_t sequence) {
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
 
 // Whether another process may take the place of the node's last one. An incarnation is a wall
-// clock's reading, so it orders lives only if a release has nothing better. See "Identity" in
+// clock's reading, so `accepted` orders the lives. See "Identity" in
 // docs/internals/leader.md.
-Result<void> check_succession(const NodeEntry& last, const NodeInfo& next,
-                              std::optional<Version> accepted, bool is_last_lost) {
-  const bool is_new = accepted == Version{0};
+Result<void> check_succession(const NodeEntry& last, const NodeInfo& next, Version accepted,
+                              bool is_last_lost) {
+  const bool is_new = accepted == 0;
   const bool is_lower = next.node.incarnation < last.info.node.incarnation;
-  const bool is_earlier = accepted && last.accepted ? *accepted < *last.accepted : is_lower;
+  const bool is_earlier = accepted < last.accepted;
   // A predecessor that was frozen before it ever registered gets the later stamp.
   if (!is_new && is_earlier && (is_lower || !is_last_lost)) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "a later life has registered"});
@@ -39,7 +39,7 @@ Result<void> check_succession(const NodeEntry& last, const NodeInfo& next,
   const bool is_moved = host_of(next.address) != host_of(last.info.address);
   const bool is_alive = last.stage != NodeStage::kDead;
   // It may be a predecessor that was frozen, or whose message was held up.
-  const bool is_doubtful = is_lower || accepted.value_or(0) != 0;
+  const bool is_doubtful = is_lower || !is_new;
   const bool is_taken =
       last.peer ? is_elsewhere || is_doubtful
                 : is_alive && (is_moved || (is_doubtful && is_elsewhere && !last.is_suspended));
@@ -92,8 +92,7 @@ bool DirectoryState::advance(uint64_t now_ns) {
 uint32_t DirectoryState::step(uint32_t work_max) { return holdings_.sweep(work_max); }
 
 Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info, bool is_first,
-                                                   const std::string& release,
-                                                   std::optional<Version> accepted) {
+                                                   const std::string& release, Version accepted) {
   if (nodes_.find_by_peer(peer) != nullptr) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "registered twice"});
   }
@@ -132,7 +131,7 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   set_tenure_peer(*node);
   node->info = info;
   node->release = release;
-  node->accepted = accepted == Version{0} ? clock_.stamp() : accepted;
+  node->accepted = accepted == 0 ? clock_.stamp() : accepted;
   renew(*node);
   note_rebuilt();
   return Registration{node->applied_sequence, node->stage != NodeStage::kComplete, node->accepted};

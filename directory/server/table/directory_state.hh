@@ -59,7 +59,7 @@ struct DirectoryOptions {
 struct Registration {
   uint64_t applied_sequence;  // its last report that counts
   bool inventory_needed;      // begin_inventory() must come before any report
-  std::optional<Version> accepted{};
+  Version accepted = 0;
 };
 
 // What a batch of reports led to, summed over its slices.
@@ -99,8 +99,7 @@ class DirectoryState {
   // many nodes. kInvalid: this connection has registered before. An earlier connection of the node
   // is expelled. wire::Register describes the last three arguments.
   Result<Registration> register_node(PeerId peer, const NodeInfo& info, bool is_first = true,
-                                     const std::string& release = {},
-                                     std::optional<Version> accepted = {});
+                                     const std::string& release = {}, Version accepted = 0);
   // These four: kStale: the connection's node is registered elsewhere or expired, or never was.
   Result<void> heartbeat(PeerId peer, const NodeLoad& load);
   Result<void> begin_inventory(PeerId peer, uint64_t sequence);

@@ -36,7 +36,7 @@ struct NodeEntry {
   NodeInfo info;
   NodeLoad load;
   std::string release;
-  std::optional<Version> accepted;  // of this life: see wire::Register
+  Version accepted = 0;  // of this life: see wire::Register
   NodeStage stage = NodeStage::kDead;
   std::optional<PeerId> peer;         // its connection, while there is one
   uint64_t lease_until_ns = 0;        // of a node that is not dead

@@ -39,14 +39,13 @@ std::vector<uint32_t> origins_of(DirectoryState& state, const ObjectId& id) {
 
 ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
                            MemberService& members, DeleteCoordinator& deletes,
-                           const CommitLog& commits, RivalPuts& rivals)
+                           const CommitLog& commits)
     : state_(state),
       nodes_(nodes),
       missing_(missing),
       members_(members),
       deletes_(deletes),
-      commits_(commits),
-      rivals_(rivals) {
+      commits_(commits) {
   state_.holdings().add_observer(*this);
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
@@ -228,7 +227,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {
     return {.kind = kRetry, .node = missing->node};
   }
-  const bool shows_replace = shown.attributes.is_replacing() && rivals_.is_committed(id, shown);
+  const bool shows_replace = shown.attributes.is_replacing();
   if (shown.version == wanted) return {.kind = kGranted, .shows_replace = shows_replace};
   return {.kind = kTaken,
           .version = shown.version,
@@ -328,8 +327,7 @@ void ClaimService::on_disconnected(NodeId node) {
   }
   for (const PutName& put : puts) {
     const ObjectShape shown = state_.describe(put.id).shape;
-    if (put.version == 0 || shown.version != put.version || !rivals_.is_committed(put.id, shown))
-      continue;
+    if (put.version == 0 || shown.version != put.version) continue;
     members_.owe(node, Tombstone::of_older(put));
     deletes_.remove_older(put);
   }

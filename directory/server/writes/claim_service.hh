@@ -22,7 +22,6 @@
 #include "directory/server/missing_objects.hh"
 #include "directory/server/writes/commit_log.hh"
 #include "directory/server/writes/delete_coordinator.hh"
-#include "directory/server/writes/rival_puts.hh"
 
 namespace obj::directory {
 
@@ -30,8 +29,7 @@ namespace obj::directory {
 class ClaimService : public DirectoryService, private ObjectObserver {
  public:
   ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
-               MemberService& members, DeleteCoordinator& deletes, const CommitLog& commits,
-               RivalPuts& rivals);
+               MemberService& members, DeleteCoordinator& deletes, const CommitLog& commits);
 
   // ---- for a put that is staged under its claim ------------------------------------------------
   // Returns false if the node's connection does not hold the claim for this put.
@@ -108,7 +106,6 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   MemberService& members_;
   DeleteCoordinator& deletes_;
   const CommitLog& commits_;
-  RivalPuts& rivals_;
   std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
   std::deque<Ending> endings_;  // the earliest first; some are outdated
   std::vector<Queued> queue_;   // the earliest first

@@ -27,7 +27,6 @@ class OrderQueues {
     Tombstone owed{};  // the stored one that it settles, if the order may differ from that
   };
   struct Queue {
-    bool has_unsent() const { return items.size() > sent; }
     // How many orders the member has applied once it has acknowledged all of `items`.
     uint64_t end() const { return applied + items.size(); }
 
@@ -40,7 +39,7 @@ class OrderQueues {
 
   explicit OrderQueues(NodeChannel& channel) : channel_(channel) {}
 
-  void open(NodeId node, bool takes_runs) { (queues_[node] = {}).batch.allow_runs(takes_runs); }
+  void open(NodeId node) { queues_[node] = {}; }
   // Returns the orders that were not acknowledged.
   std::deque<Item> close(NodeId node) {
     auto queue = queues_.extract(node);

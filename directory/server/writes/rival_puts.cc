@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "directory/wire/layout.hh"
-
 namespace obj::directory {
 
 RivalPuts::RivalPuts(DirectoryState& state, DeleteCoordinator& deletes)
@@ -12,19 +10,6 @@ RivalPuts::RivalPuts(DirectoryState& state, DeleteCoordinator& deletes)
   state_.holdings().set_on_rivals([this](const ObjectId& id) {
     if (ids_.insert(id).second) due_.push_back({id, state_.now_ns() + kCheckEveryNs});
   });
-}
-
-bool RivalPuts::is_committed(const ObjectId& id, const ObjectShape& put) {
-  if (put.attributes->replicas == 1 && !put.attributes.is_durable()) return true;
-  bool has_new_holder = false;
-  bool has_old_holder = false;
-  state_.holdings().for_each_put(id, [&](NodeId holder, Version version, const Copy& copy) {
-    const Members::Entry* const member = state_.members().find(holder);
-    if (version != put.version || copy.role != CopyRole::kPrimary || member == nullptr) return;
-    ((member->record.features & wire::kFeatureCommits) != 0 ? has_new_holder : has_old_holder) =
-        true;
-  });
-  return has_new_holder && !has_old_holder;
 }
 
 void RivalPuts::step(const Repair& repair) {
@@ -54,7 +39,7 @@ bool RivalPuts::examine(const ObjectId& id, const Repair& repair) {
   const uint32_t shown = state_.describe(id).shape.origin;
   for (const PutSource& each : copies) {
     const auto& [put, location] = each;
-    if (replaces(put, copies.back().shape.version) && is_committed(id, put)) {
+    if (replaces(put, copies.back().shape.version)) {
       deletes_.remove_older({id, put.version});
       return true;
     }

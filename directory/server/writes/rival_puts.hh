@@ -24,10 +24,6 @@ class RivalPuts {
 
   RivalPuts(DirectoryState& state, DeleteCoordinator& deletes);
 
-  // Whether a replacing put in the table stands. A node of release 0.2 publishes one that may still
-  // fail if it is durable or has replicas.
-  bool is_committed(const ObjectId& id, const ObjectShape& put);
-
   // Calls `repair` for a hidden put that lacks a copy, and again for as long as it does.
   void step(const Repair& repair);
 
