@@ -139,7 +139,6 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
   settings["object_store_memory"] = std::to_string(bytes);
   settings["socket"] = plan.socket;
   settings["node_id"] = std::to_string(plan.node_id);
-  settings.emplace("socket_mode", "0600");
   const uint64_t objects = plan.memory.limit_bytes / kLimitBytesPerObject;
   if (objects < kDefaultObjectsMax) settings.emplace("objects_max", std::to_string(objects));
   for (const std::string& folder : plan.spill_folders) {
