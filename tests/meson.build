@@ -57,7 +57,7 @@ endforeach
 with_support = {'env': support_env, 'depends': [objd, objdir, objctl]}
 
 # For a test that takes no home of its own from support/home.py, test_main.cc or private_objd.sh.
-add_test_setup('own_home', is_default: true,
+add_test_setup('own_home', is_default: true, exclude_suites: 'counts',
   env: {'XDG_CONFIG_HOME': meson.current_build_dir() / 'home', 'XDG_STATE_HOME': meson.current_build_dir() / 'home'})
 
 folders = ['base', 'meta', 'cards', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback',
@@ -97,4 +97,3 @@ foreach entry : counted_tests
     kwargs: entry['options'] + {'suite': 'counts', 'is_parallel': false})
 endforeach
 test('meta/counts', python, args: [files('meta/counts_test.py'), meson.project_build_root()], suite: 'unit')
-add_test_setup('default', exclude_suites: 'counts', is_default: true)
