@@ -24,7 +24,7 @@ void GuestOverflow::make_room(uint64_t missing_bytes, uint64_t ahead_bytes) {
   if (parts_.fallback == nullptr)
     return fail("objd has found no disk for them ($TMPDIR, /var/tmp)");
   if (parts_.has_client_without_file && parts_.has_client_without_file()) {
-    return fail("a client that connected before the last upgrade could not read them from a file");
+    return fail("a client that connected before the last restart could not read them from a file");
   }
   parts_.store.file().hold_back(true);
   return_timer_.fire_at(now_ns + kStayNs);

@@ -548,7 +548,7 @@ TEST_F(Backlog, is_named_in_the_error_if_the_file_fails) {
 TEST_F(Backlog, stays_in_memory_for_a_client_that_lacks_the_file) {
   start_with(&file);
   node(2).parts().has_client_without_file = [] { return true; };
-  EXPECT_PRED_FORMAT2(IsSubstring, "before the last upgrade", put_picture().detail);
+  EXPECT_PRED_FORMAT2(IsSubstring, "before the last restart", put_picture().detail);
 }
 
 }  // namespace
