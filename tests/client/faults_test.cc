@@ -66,15 +66,14 @@ TEST_F(FaultsTest, every_call_in_flight_ends_when_the_daemon_dies) {
   EXPECT_EQ(status, OBJ_EDISCONNECTED);
 }
 
-TEST_F(FaultsTest, a_get_with_a_version_names_the_upgrade_of_an_older_daemon_and_pins_nothing) {
+TEST_F(FaultsTest, a_get_whose_version_is_not_told_pins_nothing) {
   client::OpenRequest one_pin;
   one_pin.pins_max = 1;
   const ClientHandle client = open_client(daemon_.path(), one_pin);
   ASSERT_EQ(put(client, id_, "x"), OBJ_OK);
   obj_view view{};
   uint64_t version = 0;
-  EXPECT_EQ(obj_get_versioned(client.get(), &id_, 0, 0, &view, &version), OBJ_EREFUSED);
-  EXPECT_THAT(obj_last_error(), HasSubstr("a get with a version: upgrade"));
+  EXPECT_EQ(obj_get_versioned(client.get(), &id_, 0, 0, &view, &version), OBJ_EUNAVAILABLE);
   obj_request* request = nullptr;
   EXPECT_EQ(obj_view_version_async(client.get(), &view, &version, &request), OBJ_EINVAL);
   EXPECT_EQ(obj_get(client.get(), &id_, 0, &view), OBJ_OK);

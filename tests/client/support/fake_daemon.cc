@@ -232,7 +232,7 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kDrain:
     case RequestOp::kForget:
     case RequestOp::kPush: return completion_of(request, Outcome::kOk);
-    case RequestOp::kViewVersion:
+    case RequestOp::kViewVersion: return completion_of(request, Outcome::kUnavailable);
     case RequestOp::kReadRanges:
     case RequestOp::kCancel: break;
   }

@@ -465,14 +465,13 @@ TEST_F(Commands, top_prints_so_many_frames) {
 }
 
 TEST_F(Commands, metrics_prints_or_replaces_a_file) {
-  store().status_json = R"({"cluster":{"directory_connected":true}})";
-  store().topic_json[OBJ_STATUS_NODES] = R"({"nodes":[{"status":"dead"}]})";
+  store().status_json = R"({"cluster":{"leader_figures":{"nodes_dead":1}}})";
   const std::string page = run({"metrics"}).out;
   EXPECT_NE(page.find("objd_cluster_nodes{status=\"dead\"} 1\n"), std::string::npos) << page;
   write_file(path("out"), "old");
   EXPECT_EQ(run({"metrics", "--output", path("out")}).out, "");
   EXPECT_EQ(read_file(path("out")), page);
-  store().topic_json[OBJ_STATUS_NODES] = R"({"error":"the directory did not answer"})";
+  store().status_json = R"({"cluster":{}})";
   const Ran ran = run({"metrics"});
   EXPECT_EQ(ran.exit_code, 0);
   EXPECT_EQ(ran.out.find("objd_cluster_nodes"), std::string::npos) << ran.out;
