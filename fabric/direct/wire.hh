@@ -26,16 +26,14 @@ struct BatchHeader {
   uint32_t count;  // 4: 1..kAsksMax
 };
 
-// Ask::flags. The holder ignores those that it does not know.
+// Ask::flags.
 // A client has a ticket for this holder, so the directory need not show the put.
 inline constexpr uint32_t kByTicket = 1;
 // The reader checks the generation after the bytes have arrived, so the holder needs no pin.
 inline constexpr uint32_t kIsChecked = 2;
-// The ask names the slot and generation of a read that has begun, or of a staged put. A holder of
-// release 0.3 takes it for a new read, so a client must compare the head with the copy it named.
+// The ask names the slot and generation of a read that has begun, or of a staged put.
 inline constexpr uint32_t kHasBegun = 4;
-// The head has Slot::origin in place of the metadata's size. A holder of release 0.3 sends the
-// size, which as an origin names no put.
+// The head has Slot::origin in place of the metadata's size.
 inline constexpr uint32_t kWantsOrigin = 8;
 // Sending without a copy saves more than the round trip of a check from this size on.
 inline constexpr uint64_t kCheckedBytesMin = 256 << 10;

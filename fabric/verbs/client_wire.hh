@@ -66,7 +66,7 @@ struct ClientAnswer {
 struct UsedCopy {
   uint64_t generation;
   uint32_t slot;
-  uint32_t flags = 0;  // the holder ignores those that it does not know; release 0.3 knows none
+  uint32_t flags = 0;
 
   friend bool operator==(const UsedCopy&, const UsedCopy&) = default;
 };

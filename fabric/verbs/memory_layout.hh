@@ -56,7 +56,7 @@ struct MemoryLayout {
 struct NodeMemory {
   MemoryLayout arena;
   MemoryLayout table;     // the control segment
-  MemoryLayout window{};  // for records; a node before release 0.4 has none
+  MemoryLayout window{};  // for records
 
   static auto fields(auto& m) { return std::tie(m.arena, m.table, m.window); }
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;

@@ -39,7 +39,7 @@ class DirectGrants {
                std::function<bool(SourceNode)> is_neighbour);
 
   // Returns the client's end of a socket that brings a session::DirectGrant, or ends. kSystem.
-  // `argument`: that of StatusTopic::kDirectConnection. Since release 0.5, its third number counts
+  // `argument`: that of StatusTopic::kDirectConnection. Its third number counts
   // the queue pairs to that node that the client has just failed to connect.
   Result<UniqueFd> request(const std::array<uint32_t, 3>& argument);
 

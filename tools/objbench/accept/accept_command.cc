@@ -21,7 +21,6 @@ namespace {
 
 constexpr const char* kHowToStart =
     "start it on two or more hosts, as in `mpirun --host a,b objrun objbench accept`";
-// For the members of the report that programs for release 0.4 read.
 constexpr uint64_t kAcceptObjectBytesMin = 2 << 20;
 // The first notes may travel before the queue pairs are connected.
 constexpr double kVerbsShareMin = 0.99;

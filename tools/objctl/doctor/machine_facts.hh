@@ -84,7 +84,7 @@ struct DirectFact {
 
 // Where the messages to nodes and directories travel.
 struct MessageFact {
-  bool is_known = false;  // objd has release 0.5 or later
+  bool is_known = false;  // objd runs, and is in a cluster
   std::string why_off{};
   uint64_t sent_by_rdma = 0;
   uint64_t sent_by_ucx = 0;
