@@ -385,7 +385,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
-  spill_ids_.find_losses(journal_);
+  if (spill_ids_.find_losses(journal_)) cluster_->objects().membership.begin_new_life();
   spill_ids_.save(journal_);
   buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {

@@ -49,6 +49,9 @@ class Membership : private directory::TopicListener {
   Membership(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPolicy policy,
              Events events);
 
+  // The node may lack kept objects of its last process, as after a crash. Call it before any step.
+  void begin_new_life() { life_ = parts_.self.incarnation; }
+
   // Call it in each step, with a time that was read after the clients' requests.
   void note_puts(uint64_t now_ns) {
     if (!puts_.has_new()) return;

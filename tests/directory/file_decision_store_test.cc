@@ -6,8 +6,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <optional>
 #include <string>
 #include <vector>
@@ -124,29 +126,43 @@ TEST_F(DecisionFile, gives_no_lease_until_its_folder_is_back) {
   EXPECT_EQ(store_->lease()->epoch, (directory::Epoch{41, 2}));
 }
 
-TEST_F(DecisionFile, does_not_begin_anew_in_another_spill_directory) {
-  restart({a_, b_});
+TEST_F(DecisionFile, moves_to_its_first_place_once) {
+  restart({a_});
   decide(1);
+  store_.reset();
+  fs::copy_file(a_ + "/objd.decisions", away_);
+  std::ofstream(b_ + "/objd.decisions.moving") << "what a crash has left";
+  restart({b_, a_});
+  expect_decisions(1);
+  EXPECT_EQ(store_->lease()->epoch, (directory::Epoch{41, 2}));
+  EXPECT_TRUE(fs::is_empty(a_));
+
+  decide(2);
+  // As if a crash had undone the removal.
+  fs::last_write_time(away_, fs::last_write_time(away_) - std::chrono::seconds(1));
+  fs::rename(away_, a_ + "/objd.decisions");
+  restart({b_, a_});
+  expect_decisions(2);
+}
+
+TEST_F(DecisionFile, does_not_begin_anew_while_a_link_names_one_that_is_away) {
+  const std::string state = root_.path();
+  restart({a_});
+  decide(1);
+  fs::create_symlink(a_ + "/objd.decisions", b_ + "/objd.decisions");
   fs::rename(a_, away_);
   fs::create_directory(a_);  // a mount point without its disk
-  restart({b_, a_});
+  restart({state, b_, a_});
   EXPECT_FALSE(store_->lease());
   EXPECT_THAT(store_->error(), HasSubstr(a_));
   fs::rename(away_, a_);
   expect_decisions(1);
+  EXPECT_TRUE(fs::is_empty(a_) && fs::is_empty(b_));
 }
 
 TEST_F(DecisionFile, begins_anew_when_a_lost_folder_is_no_longer_named) {
+  fs::create_symlink(away_ + "/objd.decisions", b_ + "/objd.decisions");
   restart({a_, b_});
-  decide(1);
-  fs::remove_all(a_);
-  restart({b_});
-  expect_decisions(0);
-  decide(1);
-}
-
-TEST_F(DecisionFile, passes_over_a_missing_folder_at_the_first_start) {
-  restart({away_, b_});
   expect_decisions(0);
   decide(1);
 }

@@ -115,3 +115,15 @@ def test_a_put_is_no_older_than_its_call_though_the_daemon_stalls_amid_other_req
             assert store.get_versioned(f"late{number}")[1] > began
         done.set()
         assert worker.result() is None
+
+
+def test_the_state_lasts_only_with_a_spill_directory_and_never_in_the_home(tmp_path, monkeypatch):
+    for variable in "XDG_STATE_HOME", "XDG_CONFIG_HOME", "STATE_DIRECTORY":
+        monkeypatch.setenv(variable, str(tmp_path / "home"))
+    (spill := tmp_path / "spill").mkdir()
+    for settings, lasts in ({"socket": tmp_path / "sock"}, False), ({"spill_directory": spill}, True):
+        with support.start(**settings) as store:
+            support.objctl(store, "scope", "create", "models", "--lasting")
+        with support.start(**settings) as store:
+            assert (b"models" in support.objctl(store, "scopes")) == lasts
+    assert not (tmp_path / "home").exists()
