@@ -753,20 +753,18 @@ bool Node::shut_down(const std::function<bool()>& may_go_on) {
     if (!writes_all) tell_losses();
   };
   if (!stored.is_ephemeral) write();
-  StopLosses losses(core_.parts(), is_after_drain, stored.is_ephemeral);
+  StopLosses losses(core_.parts(), stop ? &*stop : nullptr, stored);
   turn_cluster_until([&] { return !losses.is_asking(); });
-  const bool has_lost_none =
-      losses.log(timeout_ms > 0 ? kLossesNamedMax : kExpectedLossesNamedMax, [this] {
-        if (cluster_) turn_cluster(0);
-      });
+  losses.log(timeout_ms > 0 ? kLossesNamedMax : kExpectedLossesNamedMax, [this] {
+    if (cluster_) turn_cluster(0);
+  });
   if (stored.is_ephemeral) write();  // in case the volume stays after all
   if (!stop && losses.lost().empty()) core_.parts().lone_gap.stop();
   if (stop) say_goodbye(*stop, !losses.lost().empty());
-  while (stop && cluster_->is_directory_needed(began_ns) && monotonic_ns() < stop->deadline_ns() &&
-         may_go_on()) {
+  while (stop && cluster_->is_directory_needed(began_ns, timeout_ms * 1'000'000) && may_go_on()) {
     turn_cluster(1);
   }
-  return has_lost_none;
+  return !losses.is_failure();
 }
 
 void Node::step_before(uint64_t deadline_ns) {
@@ -813,7 +811,7 @@ void Node::drain_storage(const std::function<bool()>& may_drain, Unsafe which) {
   constexpr uint64_t kPatienceNs = 600'000'000'000;
   bool is_cut_short = false;
   const uint64_t left = storage_->drain(
-      monotonic_ns() + kPatienceNs,
+      kPatienceNs,
       [&] {
         is_cut_short = !may_drain();
         if (cluster_) turn_cluster(0);  // else the directory would take this node for dead
@@ -858,7 +856,7 @@ void Node::tell_losses() const {
                {{"objects", kept},
                 {"note", "this node's copies of these kept objects end with this process"},
                 {"mend",
-                 "give other nodes room and raise stop_timeout_s, run `objctl drain` before a "
+                 "give other nodes room, run `objctl drain` before a "
                  "stop, or set a spill_directory and drain_to_disk = kept"}});
   }
   if (lost.objects == 0) return;

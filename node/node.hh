@@ -59,7 +59,7 @@ class Node : private HelloHandler, private LineEvents {
 
   // Serves until stop() or request_stop(). It then hands objects on to other nodes, ends all
   // connections, and writes what drain_to_disk says. may_drain() is asked every now and then
-  // meanwhile: false cuts that short. False: kept objects of other nodes' puts are lost.
+  // meanwhile: false cuts that short. False: see StopLosses::is_failure().
   bool run(const std::function<bool()>& may_drain = [] { return true; });
   void stop() { stop_bell_.stop(); }
   void request_stop() { stop_bell_.ring(); }

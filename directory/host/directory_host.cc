@@ -161,24 +161,25 @@ void DirectoryHost::step_before(uint64_t deadline_ns) {
   if (server_.take_asked()) asked_ns_ = now_ns;
   if (now_ns - asked_ns_ > kAskedNs) reactor_->skip_polling();
   const directory::Members& members = state().members();
+  handed_on_ns_.store(server_.handed_on_ns(), std::memory_order_relaxed);
   has_members_.store(members.is_any_linked(), std::memory_order_relaxed);
   if (members.is_any_stopping() != (member_stopped_ns_ == kForeverNs)) {
     member_stopped_ns_ = members.is_any_stopping() ? kForeverNs : now_ns;
   }
 }
 
-bool DirectoryHost::is_needed(uint64_t stop_ns) const {
+bool DirectoryHost::is_needed(uint64_t stop_ns, uint64_t patience_ns) const {
   // The signals of one command reach the nodes of a cluster with gaps below this.
   constexpr uint64_t kTogetherNs = 300'000'000;
-  return has_members_ &&
+  return has_members_ && monotonic_ns() < std::max(stop_ns, handed_on_ns_.load()) + patience_ns &&
          monotonic_ns() - kTogetherNs < std::max(stop_ns, member_stopped_ns_.load());
 }
 
 void DirectoryHost::linger(const std::function<bool()>& may_go_on) {
-  constexpr uint64_t kLingerNsMax = 20'000'000'000;
+  constexpr uint64_t kPatienceNs = 20'000'000'000;  // the default of stop_timeout_s
   constexpr uint64_t kLookEveryNs = 10'000'000;
   const uint64_t stop_ns = monotonic_ns();
-  while (is_needed(stop_ns) && monotonic_ns() < stop_ns + kLingerNsMax && may_go_on()) {
+  while (is_needed(stop_ns, kPatienceNs) && may_go_on()) {
     step_before(monotonic_ns() + kLookEveryNs);
   }
 }

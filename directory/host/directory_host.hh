@@ -50,8 +50,9 @@ class DirectoryHost {
   void stop() { stop_bell_.stop(); }
   void request_stop() { stop_bell_.ring(); }
   // Whether a directory that was told to stop at `stop_ns` should go on for nodes that stop with
-  // it. Without it they would wait for their whole timeout. Any thread may call this.
-  bool is_needed(uint64_t stop_ns) const;
+  // it. Without it they would wait for their whole timeout. It is false when none has handed
+  // bytes on for `patience_ns`. Any thread may call this.
+  bool is_needed(uint64_t stop_ns, uint64_t patience_ns) const;
   // Serves after run() for as long as it is needed.
   void linger(const std::function<bool()>& may_go_on);
 
@@ -80,6 +81,7 @@ class DirectoryHost {
   uint64_t asked_ns_ = 0;
   std::atomic<bool> has_members_ = false;
   std::atomic<uint64_t> member_stopped_ns_ = 0;  // kForeverNs: one is stopping now
+  std::atomic<uint64_t> handed_on_ns_ = 0;
 };
 
 // A directory on a thread of its own, so that its load does not delay the clients of this node.
@@ -91,7 +93,9 @@ class DirectoryThread {
   ~DirectoryThread();
 
   const std::string& address() const { return address_; }
-  bool is_needed(uint64_t stop_ns) const { return host_->is_needed(stop_ns); }
+  bool is_needed(uint64_t stop_ns, uint64_t patience_ns) const {
+    return host_->is_needed(stop_ns, patience_ns);
+  }
 
  private:
   using Started = std::expected<DirectoryHost*, std::string>;

@@ -153,6 +153,8 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   return work;
 }
 
+uint64_t DirectoryServer::handed_on_ns() const { return replicas_->reconciler().handed_on_ns(); }
+
 DirectoryFigures DirectoryServer::figures() const {
   const MemoryLimit* const limit = options_.memory_limit;
   const auto is_dead = [this](NodeId node) {

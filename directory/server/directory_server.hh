@@ -59,6 +59,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   const MemberService& members() const { return *members_; }
   VersionClock& clock() { return state_.clock(); }
   DirectoryFigures figures() const;
+  // When bytes of a stopping node have last reached another node, or 0.
+  uint64_t handed_on_ns() const;
 
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;

@@ -14,7 +14,12 @@
 namespace obj {
 
 // Until the leader answers, an object counts as safe only if an heir has confirmed it.
-StopLosses::StopLosses(NodeParts& parts, bool is_after_drain, bool loses_records) : parts_(parts) {
+StopLosses::StopLosses(NodeParts& parts, const NodeStop* stop, StoredAtStop stored)
+    : parts_(parts),
+      was_to_save_((stop != nullptr && stop->had_takers()) ||
+                   (parts.storage != nullptr && stored.kept && !stored.is_ephemeral)) {
+  const bool is_after_drain = stop != nullptr && stop->is_after_drain();
+  const bool loses_records = stored.is_ephemeral;
   const Replication* const replication =
       parts.cluster != nullptr ? &parts.cluster->replication : nullptr;
   const auto add = [&](const auto& copy, bool is_foreign) {
@@ -81,7 +86,13 @@ std::vector<StopLosses::Object> StopLosses::lost() const {
   return lost;
 }
 
-bool StopLosses::log(size_t named_max, const std::function<void()>& step) const {
+bool StopLosses::is_failure() const {
+  return std::ranges::any_of(objects_, [this](const Object& each) {
+    return each.is_lost && (was_to_save_ || (each.is_foreign && each.is_certain));
+  });
+}
+
+void StopLosses::log(size_t named_max, const std::function<void()>& step) const {
   constexpr size_t kLinesAtOnce = 128;  // the log's queue holds them, however long their names are
   size_t count = 0;
   size_t foreign = 0;
@@ -97,12 +108,19 @@ bool StopLosses::log(size_t named_max, const std::function<void()>& step) const 
     step();
   }
   if (count > named_max) log::error("stop_loses_more", {{"objects", count - named_max}});
-  if (foreign == 0) return true;
+  if (count > 0 && was_to_save_) {
+    log::error("stop_gives_up",
+               {{"objects", count},
+                {"note", "neither storage nor another node has taken these kept objects"},
+                {"mend",
+                 "put them again; before the next stop, run `objctl doctor`, and in a "
+                 "cluster `objctl drain`"}});
+  }
+  if (foreign == 0) return;
   log::error("stop_loses_objects",
              {{"objects", foreign},
               {"note", "other nodes have put these kept objects, and no node has taken them"},
               {"mend", "put again what `objctl ls --cluster --lost` lists"}});
-  return false;
 }
 
 }  // namespace obj

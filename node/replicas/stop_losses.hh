@@ -10,6 +10,7 @@
 #include "base/attributes.hh"
 #include "directory/location.hh"
 #include "node/base/node_parts.hh"
+#include "node/replicas/node_stop.hh"
 
 namespace obj {
 
@@ -27,22 +28,25 @@ class StopLosses {
     bool is_certain;  // false: it had other replicas, and no leader has said whether they live
   };
 
-  // `is_after_drain`: other nodes had confirmed all objects. `loses_records`: storage ends too.
-  StopLosses(NodeParts& parts, bool is_after_drain, bool loses_records);
+  // `stop` is null outside a cluster.
+  StopLosses(NodeParts& parts, const NodeStop* stop, StoredAtStop stored);
   StopLosses(const StopLosses&) = delete;
   StopLosses& operator=(const StopLosses&) = delete;
 
   [[nodiscard]] bool is_asking() const;
   // The foreign ones come first.
   [[nodiscard]] std::vector<Object> lost() const;
-  // Names at most so many, and calls `step` now and then. It returns true unless a foreign one is
-  // certainly lost.
-  [[nodiscard]] bool log(size_t named_max, const std::function<void()>& step) const;
+  // The stop has given up on a kept object that it was to hand on or to store, or a foreign one is
+  // certainly lost. A node that has nowhere to put its own objects drops them as it was asked to.
+  [[nodiscard]] bool is_failure() const;
+  // Names at most so many, and calls `step` now and then.
+  void log(size_t named_max, const std::function<void()>& step) const;
 
  private:
   void ask_for_next();
 
   NodeParts& parts_;
+  const bool was_to_save_;
   std::vector<Object> objects_;
   size_t answered_ = 0;
 };

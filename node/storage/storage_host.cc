@@ -193,37 +193,45 @@ StorageHost::~StorageHost() {
   }
 }
 
-// How long a drain may last: until its deadline, or until who waits for it has had enough.
+// How long a drain may last: until storage takes no more bytes, or until who waits for it has had
+// enough.
 class DrainLimit {
  public:
-  DrainLimit(uint64_t deadline_ns, const std::function<bool()>& may_go_on)
-      : deadline_ns_(deadline_ns), may_go_on_(may_go_on) {}
+  DrainLimit(const SpillTier& tier, uint64_t patience_ns, const std::function<bool()>& may_go_on)
+      : tier_(tier), patience_ns_(patience_ns), may_go_on_(may_go_on) {}
 
   // False from the first time on.
   bool allows() {
     const uint64_t now_ns = monotonic_ns();
+    const uint64_t progress = tier_.write_progress();
+    if (progress != std::exchange(progress_, progress)) progress_ns_ = now_ns;
+    if (now_ns - progress_ns_ >= patience_ns_) has_ended_ = true;
     if (now_ns >= ask_at_ns_) {
       ask_at_ns_ = now_ns + kAskEveryNs;
-      if (!may_go_on_()) deadline_ns_ = 0;
+      if (!may_go_on_()) has_ended_ = true;
     }
-    return now_ns < deadline_ns_;
+    return !has_ended_;
   }
 
  private:
   // Who is asked makes system calls.
   static constexpr uint64_t kAskEveryNs = kNsPerSecond / 4;
 
-  uint64_t deadline_ns_;
+  const SpillTier& tier_;
+  const uint64_t patience_ns_;
   const std::function<bool()>& may_go_on_;
+  uint64_t progress_ = 0;
+  uint64_t progress_ns_ = monotonic_ns();
   uint64_t ask_at_ns_ = 0;
+  bool has_ended_ = false;
 };
 
-uint64_t StorageHost::drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on,
+uint64_t StorageHost::drain(uint64_t patience_ns, const std::function<bool()>& may_go_on,
                             Unsafe which) {
   const uint64_t stuck_ns = which == Unsafe::kAll ? kDrainStuckNs : kKeptStuckNs;
   uint64_t left = storage_.spiller().count_unsafe(which);
   if (left > 0) log::info("drain_begins", {{"objects", left}});
-  DrainLimit limit(deadline_ns, may_go_on);
+  DrainLimit limit(*tier_, patience_ns, may_go_on);
   uint64_t give_up_ns = monotonic_ns() + stuck_ns;
   bool said_stuck = false;
   while (left > 0 && monotonic_ns() < give_up_ns && limit.allows()) {

@@ -43,10 +43,11 @@ class StorageHost : public IoDriver {
   void step(uint64_t now_ns) override { has_more_ = tier_->step(now_ns); }
   void flush() override { alarm_.fire_at(has_more_ ? 0 : tier_->due_ns()); }
 
-  // For a clean end: writes everything that could be lost, and tries again what fails. Blocks, up
-  // to the deadline, or until the disks take nothing any more or may_go_on() says false; it is
-  // asked several times a second. How many objects are left that would be lost.
-  uint64_t drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on,
+  // For a clean end: writes everything that could be lost, and tries again what fails. It blocks
+  // until the writes keep failing, storage has taken no bytes for `patience_ns`, or may_go_on()
+  // says false, which is asked several times a second. How many objects are left that would be
+  // lost.
+  uint64_t drain(uint64_t patience_ns, const std::function<bool()>& may_go_on,
                  Unsafe which = Unsafe::kAll);
 
  private:

@@ -244,8 +244,8 @@ SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }
 const std::string& Cluster::directory_address() const { return impl_->directory_address_; }
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
-bool Cluster::is_directory_needed(uint64_t stop_ns) const {
-  return has_directory() && impl_->directory_thread_->is_needed(stop_ns);
+bool Cluster::is_directory_needed(uint64_t stop_ns, uint64_t patience_ns) const {
+  return has_directory() && impl_->directory_thread_->is_needed(stop_ns, patience_ns);
 }
 std::string Cluster::transport_text() const { return impl_->between_hosts_->text(); }
 SameHostCounts Cluster::same_host() const { return impl_->same_host_.counts(); }

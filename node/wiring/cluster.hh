@@ -66,10 +66,11 @@ class Cluster : public IoDriver {
 
   // For people.
   SourceNode self() const;
-  const std::string& address() const;                // where other nodes reach this one
-  const std::string& directory_address() const;      // as other nodes name it: one, or a list
-  bool has_directory() const;                        // this node runs it, or one of them
-  bool is_directory_needed(uint64_t stop_ns) const;  // see DirectoryHost::is_needed()
+  const std::string& address() const;            // where other nodes reach this one
+  const std::string& directory_address() const;  // as other nodes name it: one, or a list
+  bool has_directory() const;                    // this node runs it, or one of them
+  // See DirectoryHost::is_needed().
+  bool is_directory_needed(uint64_t stop_ns, uint64_t patience_ns) const;
   std::string transport_text() const;
   SameHostCounts same_host() const;
   PayloadCounts payload() const;

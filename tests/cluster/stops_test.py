@@ -92,8 +92,10 @@ def test_five_nodes_stop_and_start_in_turn_and_lose_nothing(site, leader):
 
 @pytest.mark.parametrize("leader", ["embedded", "objdir"])
 def test_a_leader_outlasts_the_nodes_that_stop_with_it(site, leader):
-    first = site.add_directory(poll_us=0) if leader == "objdir" else site.node("--pool", "off")
-    goes, stays = site.node(), site.node("--pull-bandwidth", "8M")
+    """The objects need 8 s, which is longer than the timeout of the node that leads."""
+    first = (site.add_directory(poll_us=0) if leader == "objdir"
+             else site.node("--pool", "off", "--stop-timeout-s", "4"))
+    goes, stays = site.node(), site.node("--pull-bandwidth", "2M")
     reader, writer = site.connect(stays), site.connect(goes)
     writer.put_many({f"result/{number}": bytes(MIB) for number in range(16)}, visible=True)
     goes.process.terminate()

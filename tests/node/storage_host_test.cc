@@ -45,7 +45,7 @@ class StorageHostTest : public ::testing::Test {
     for (uint64_t number = first; number < end; number++) memory.put(number, kObjectBytes);
   }
   uint64_t drain(uint64_t patience_ns = 60 * kSecond) {
-    return host->drain(monotonic_ns() + patience_ns, [] { return true; });
+    return host->drain(patience_ns, [] { return true; });
   }
 
   TempDir one;
@@ -112,7 +112,7 @@ TEST_F(StorageHostTest, a_clean_end_is_over_when_nobody_waits_for_it_any_more) {
   std::filesystem::remove_all(other.path());
   const uint64_t began_ns = monotonic_ns();
   int asked = 0;
-  EXPECT_EQ(host->drain(began_ns + 60 * kSecond, [&] { return ++asked < 3; }), 10U);
+  EXPECT_EQ(host->drain(60 * kSecond, [&] { return ++asked < 3; }), 10U);
   EXPECT_EQ(asked, 3);
   EXPECT_LT(monotonic_ns() - began_ns, 30 * kSecond);
 }

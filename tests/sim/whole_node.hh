@@ -281,7 +281,7 @@ class WholeNode {
       enter(StopStage::kStoring);
     } else if (stop_stage_ == StopStage::kStoring &&
                (is_late || store.ledger().being_spilled.objects == 0)) {
-      losses.emplace(core_.parts(), stop->is_after_drain(), stored_at_stop_.is_ephemeral);
+      losses.emplace(core_.parts(), &*stop, stored_at_stop_);
       enter(StopStage::kFindingLosses);
     } else if (stop_stage_ == StopStage::kFindingLosses && (is_late || !losses->is_asking())) {
       stop->say_goodbye(!losses->lost().empty());

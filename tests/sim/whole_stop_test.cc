@@ -37,7 +37,12 @@ class Stop : public testing::Test, protected Site {
   }
   bool is_member(uint32_t number) { return cluster.directory_state().members().is_member(number); }
   uint64_t ms_to_stop(uint32_t number) {
-    return ms_for([&] { losses_ = cluster.stop_node(number).size(); });
+    return ms_for([&] {
+      if (!node(number).stop) node(number).begin_stop();
+      cluster.run_until([&] { return node(number).has_stopped(); });
+      has_failed_ = node(number).losses && node(number).losses->is_failure();
+      losses_ = cluster.stop_node(number).size();
+    });
   }
   // Node 1 has stored the objects 0 to 3, and has drained to node 2.
   void start_drained() {
@@ -53,6 +58,7 @@ class Stop : public testing::Test, protected Site {
   FakeTierDisk other_disk_;
   std::unique_ptr<FakeJournalDisk> journal_ = std::make_unique<FakeJournalDisk>();
   size_t losses_ = 0;
+  bool has_failed_ = false;  // the exit status of the last ms_to_stop() would not be 0
 };
 
 TEST_F(Stop, kept_objects_go_first_and_others_displace_nothing) {
@@ -468,6 +474,141 @@ TEST_F(Stop, a_node_that_returns_just_before_its_leader_dies_withholds_nothing) 
     cluster.run_ms(5000);
     EXPECT_TRUE(reads(2, id));
     ask(1, op::Delete{whole_id(id)});
+  }
+}
+
+// ---- progress -----------------------------------------------------------------------------------
+
+class SlowStop : public Stop {
+ protected:
+  static constexpr uint64_t kTimeoutMs = 1000;
+  static constexpr uint32_t kLongMs = 4000;
+
+  // A write takes kLongMs, in pieces.
+  void slow_down_writes(uint32_t number) {
+    node(number).tier->pieces_of_write = kLongMs;
+    node(number).disk_completions_max = 1;
+  }
+  void expect_long_stop_without_loss(StoredAtStop stored = {}) {
+    node(1).begin_stop(kTimeoutMs, stored);
+    EXPECT_GE(ms_to_stop(1), kLongMs);
+    EXPECT_EQ(losses_, 0U);
+    EXPECT_FALSE(has_failed_);
+  }
+};
+
+TEST_F(SlowStop, goes_on_while_small_objects_arrive) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 25, kKept), 25U);
+  cluster.fabric.slow_steps[1] = kLongMs / 25;
+  expect_long_stop_without_loss();
+  EXPECT_EQ(on_node(2, 25), 25U);
+}
+
+TEST_F(SlowStop, goes_on_amid_one_read) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  cluster.fabric.slow_steps[1] = kLongMs;
+  expect_long_stop_without_loss();
+  EXPECT_TRUE(reads(2, 0));
+}
+
+TEST_F(SlowStop, goes_on_amid_one_object_whose_chunks_arrive) {
+  WholeNodeOptions heir = pooled();
+  heir.pull.object_chunk_size = heir.pull.small_bytes_max = kBytes;
+  start({pooled(), heir});
+  ASSERT_EQ(put(1, 0, kKept, 24 * kBytes).completion.outcome, Outcome::kOk);
+  node(2).objects.driver.manager().set_pull_bandwidth(4 * kBytes, cluster.now_ns());
+  expect_long_stop_without_loss();
+  EXPECT_TRUE(reads(2, 0));
+}
+
+TEST_F(SlowStop, goes_on_amid_one_write_and_then_hands_on_what_does_not_fit) {
+  disk.capacity_bytes = kBytes;
+  start({with_disk(disk), pooled()});
+  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
+  slow_down_writes(1);
+  expect_long_stop_without_loss();
+  EXPECT_EQ(disk.records.size(), 1U);
+  EXPECT_EQ(present(0, 2), 1U);
+}
+
+TEST_F(SlowStop, goes_on_amid_one_write_of_its_heir) {
+  start({with_disk(disk), with_disk(other_disk_)});
+  ASSERT_EQ(fill(1, 0, 1, {.retention = Retention::kKeep, .is_durable = true}), 1U);
+  slow_down_writes(2);
+  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
+  expect_long_stop_without_loss();
+  EXPECT_EQ(other_disk_.records.size(), 1U);
+  EXPECT_FALSE(is_member(1));
+}
+
+TEST_F(SlowStop, gives_up_one_timeout_after_the_last_bytes) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  cluster.fabric.slow_steps[1] = 2 * kLongMs;
+  node(1).begin_stop(kTimeoutMs);
+  cluster.run_ms(kLongMs);
+  hang_pulls_from(1);
+  const uint64_t took_ms = ms_to_stop(1);
+  EXPECT_GE(took_ms, kTimeoutMs - kAtOnceMs);
+  EXPECT_LT(took_ms, kTimeoutMs + 400);
+  EXPECT_TRUE(has_failed_);
+}
+
+TEST_F(SlowStop, takes_the_reads_of_others_for_no_progress) {
+  start({pooled(), pooled(), pooled(kRoom, PoolMode::kGive)});
+  ASSERT_EQ(fill(1, 0, 24, kKept), 24U);
+  cluster.fabric.dropping = {{1, 2}, {2, 1}};
+  node(1).begin_stop(kTimeoutMs);
+  uint32_t id = 0;
+  for (; id < 24 && !node(1).has_ended_connections(); id++, cluster.run_ms(300))
+    ASSERT_TRUE(reads(3, id));
+  EXPECT_EQ(id, 4U);
+}
+
+TEST_F(SlowStop, takes_a_copy_that_keeps_breaking_off_for_no_progress) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  cluster.fabric.slow_steps[1] = kLongMs;
+  node(1).begin_stop(kTimeoutMs);
+  uint32_t tries = 0;
+  for (; tries < 20 && !node(1).has_ended_connections(); tries++) {
+    cluster.start_node(2, pooled());
+    cluster.run_ms(700);
+  }
+  EXPECT_GT(tries, 3U);
+  EXPECT_LT(tries, 8U);
+}
+
+// ---- the exit status ----------------------------------------------------------------------------
+
+TEST_F(Stop, fails_if_no_node_has_room_or_no_leader_answers) {
+  start({pooled(), pooled(), pooled(kRoom, PoolMode::kGive)});
+  ASSERT_EQ(fill(1, 0, 20, kKept) + fill(2, 100, 20, kKept) + fill(3, 200, 1, kKept), 41U);
+  ms_to_stop(1);
+  EXPECT_TRUE(has_failed_);
+  cluster.kill_directory();
+  ms_to_stop(3);
+  EXPECT_TRUE(has_failed_);
+}
+
+TEST_F(Stop, of_the_last_node_fails_if_its_storage_does) {
+  start({with_disk(disk)});
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
+  node(1).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
+  ms_to_stop(1);
+  EXPECT_TRUE(has_failed_);
+}
+
+TEST_F(Stop, succeeds_if_it_was_not_to_hand_on_or_is_the_last) {
+  start({pooled(), pooled(kRoom, PoolMode::kOff), pooled()});
+  for (uint32_t number = 1; number <= 3; number++) {
+    ASSERT_EQ(fill(number, number, 1, kKept), 1U);
+    node(number).begin_stop(number == 1 ? 0 : 20'000);
+    ms_to_stop(number);
+    EXPECT_EQ(losses_, 1U) << number;
+    EXPECT_FALSE(has_failed_) << number;
   }
 }
 

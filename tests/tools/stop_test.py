@@ -5,7 +5,7 @@ import subprocess
 import time
 import unittest
 
-from support import ClusterCase, new_folder, wait_until
+from support import DEADLINE, ClusterCase, new_folder, wait_until
 
 MIB = 1 << 20
 OBJECTS_LOST = 3
@@ -48,7 +48,7 @@ class Stop(ClusterCase):
         for name in (f"result/{number}" for number in range(6)):
             self.assertNotEqual(self.holds(busy, name), name in log.read_text(), name)
 
-    def test_the_loss_of_its_own_objects_or_of_one_replica_is_no_failure(self):
+    def test_the_last_takers_loss_of_its_own_objects_or_of_one_replica_is_no_failure(self):
         first = self.node("--pool", "give")
         second = self.node()
         self.keep(first, 1, "--replicas", "2")
@@ -66,11 +66,11 @@ class Stop(ClusterCase):
         heir.stop()
         self.assertEqual((drained.process.returncode, heir.process.returncode), (0, OBJECTS_LOST))
 
-    def begin_slow_stop(self, timeout_s):
-        """The objects would need a minute to move."""
-        self.node("--pull-bandwidth", "1M", memory="128M")
+    def begin_slow_stop(self, timeout_s, count=15, size=4 * MIB):
+        """One MiB moves in each second."""
+        self.stays = self.node("--pull-bandwidth", "1M", memory="128M")
         goes = self.node("--stop-timeout-s", str(timeout_s), memory="64M")
-        self.keep(goes, 15, size=4 * MIB)
+        self.keep(goes, count, size=size)
         goes.process.terminate()
 
         def is_refused():
@@ -79,15 +79,30 @@ class Stop(ClusterCase):
         wait_until(is_refused)
         return goes.process
 
-    def test_the_timeout_ends_it(self):
-        self.assertEqual(self.begin_slow_stop(3).wait(15), 0)
+    def test_it_outlasts_its_timeout_amid_one_object(self):
+        self.assertEqual(self.begin_slow_stop(4, 1, 12 * MIB).wait(DEADLINE), 0)
+        self.assertEqual(self.stays.get("result/0"), 12 * MIB)
+
+    def test_the_timeout_ends_it_when_nothing_moves_and_that_is_a_failure(self):
+        process = self.begin_slow_stop(3)
+        self.stays.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.stays.process.send_signal, signal.SIGCONT)
+        self.assertEqual(process.wait(DEADLINE), OBJECTS_LOST)
+
+    def test_a_full_disk_is_a_failure(self):
+        log = new_folder(self) / "log"
+        node = self.node("--spill-capacity", "16M", "--log-file", log, has_storage=True, memory="64M")
+        self.keep(node, 1, size=32 * MIB)
+        node.stop()
+        self.assertEqual(node.process.returncode, OBJECTS_LOST)
+        self.assertIn("event=stop_gives_up objects=1", log.read_text())
 
     def test_a_second_signal_ends_it(self):
         process = self.begin_slow_stop(600)
         time.sleep(1.2)  # an earlier signal counts as the first one
         self.assertIsNone(process.poll())
         process.send_signal(signal.SIGTERM)
-        self.assertEqual(process.wait(10), 0)
+        self.assertEqual(process.wait(DEADLINE), OBJECTS_LOST)
 
     def test_a_drained_node_works_when_it_returns_after_a_delete(self):
         heir = self.node(has_storage=True)

@@ -48,7 +48,7 @@ uint64_t start_seconds_max(uint64_t arena_bytes) {
   return kOtherSeconds + arena_bytes / kBytesPerSecondMin;
 }
 
-// The stop has lost kept objects of other nodes' puts. See objd(8).
+// The stop has given up on kept objects. See objd(8).
 constexpr int kStatusObjectsLost = 3;
 
 // While it drains objd asks several times a second, unless a disk keeps it waiting.

@@ -359,7 +359,7 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          using enum PoolMode;
          return apply_choice(value, {{"on", kOn}, {"give", kGive}, {"off", kOff}}, cluster.pool);
        }},
-      {"stop_timeout_s", "how long a stopping node hands its objects to other nodes; 0: not at all",
+      {"stop_timeout_s", "how long a stop goes on without progress; 0: it hands no objects on",
        "20",
        [&](const std::string& value) {
          return apply_number(value, 0, 86'400, cluster.stop_timeout_s);
