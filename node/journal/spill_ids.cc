@@ -15,6 +15,7 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
+#include "base/os/own_file.hh"
 #include "base/os/small_file.hh"
 #include "base/os/unique_fd.hh"
 #include "node/journal/state_places.hh"

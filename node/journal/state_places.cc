@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/journal/state_places.hh"
 
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
 
+#include "base/os/own_file.hh"
 #include "spill/segment_name.hh"
 
 namespace obj {
@@ -41,12 +39,6 @@ std::vector<std::string> state_places(const NodeConfig& config,
   }
   if (is_own_file(config.socket_path + ending)) add(config.socket_path + ending);
   return places;
-}
-
-bool is_own_file(const std::string& path) {
-  struct stat about{};
-  return ::lstat(path.c_str(), &about) == 0 && S_ISREG(about.st_mode) &&
-         about.st_uid == ::geteuid();
 }
 
 }  // namespace obj

@@ -26,8 +26,4 @@ std::string stem_in(const SpillPath& directory, const NodeConfig& config);
 std::vector<std::string> state_places(const NodeConfig& config,
                                       const std::vector<std::string>& former, const char* ending);
 
-// Whether a regular file of this user is there. In a folder such as /tmp, another user could have
-// planted one.
-bool is_own_file(const std::string& path);
-
 }  // namespace obj

@@ -17,9 +17,9 @@
 
 #include "base/object_id.hh"
 #include "base/os/kernel.hh"
+#include "base/os/own_file.hh"
 #include "base/os/unique_fd.hh"
 #include "fabric/listen_address.hh"
-#include "node/journal/state_places.hh"
 #include "node/network/own_addresses.hh"
 
 namespace obj {

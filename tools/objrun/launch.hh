@@ -40,7 +40,7 @@ struct Launch {
   // Equal for launches that ask for the same daemons.
   std::string store_options() const {
     std::string text = options.interface + "\n" + obj::join_list(options.spill_folders);
-    for (const auto& [key, value] : options.settings) text.append("\n" + key).append("=" + value);
+    for (const auto& [name, value] : options.settings) text.append("\n" + name + "=" + value);
     return digest(text);
   }
 };

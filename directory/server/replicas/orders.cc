@@ -46,7 +46,7 @@ void Orders::send(const Job& job, SentOrder& order,
       });
   state_.host.send(order.node,
                    Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                         job.surplus_stamp_ns, terms, 0, order.promised_bytes, source, is_urgent});
+                         job.surplus_stamp_ns, terms, order.promised_bytes, source, is_urgent});
 }
 
 void Orders::end_promise(SentOrder& order) {

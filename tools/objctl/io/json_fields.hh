@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/io/json_fields.hh -- looking into JSON of which nothing is certain, and writing it.
 //
-// A field that is absent, or of another type, is
-// left out of the page, never an error.
+// A field that is absent, or of another type, is left out of the page, never an error.
 #pragma once
 
 #include <cstdint>
