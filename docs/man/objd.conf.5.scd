@@ -603,13 +603,14 @@ huge_pages_reserve = true
 ```
 
 One of three nodes that each run a directory. The other two have the same list, and their own addresses in
-*listen* and *directory_listen*. Further nodes omit *directory_listen*:
+*listen* and *directory_listen*. Further nodes omit *directory_listen*. Add the certificates that etcd demands with
+*etcd_ca_file*, *etcd_cert_file* and *etcd_key_file*:
 
 ```
 listen = 10.0.0.1:7461
 directory = 10.0.0.1:7462,10.0.0.2:7462,10.0.0.3:7462
 directory_listen = 10.0.0.1:7462
-etcd = http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379
+etcd = https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379
 secret_file = /etc/objd/secret
 ```
 

@@ -260,7 +260,7 @@ TEST_F(DiskFaults, nothing_is_written_to_the_mount_point_of_a_disk_that_is_away)
     for (uint64_t i = 100; i < 148; i++) ASSERT_THAT(put_pattern(client, i, kMiB), Gives(OBJ_OK));
     ASSERT_TRUE(wait_until([&] { return failure_of_first_directory(client).contains("is away"); }));
     const obj_id id = numbered(100);
-    EXPECT_THAT(obj_delete(client.get(), &id), testing::Not(Gives(OBJ_OK))) << "needs the journal";
+    EXPECT_THAT(obj_delete(client.get(), &id), Gives(OBJ_OK)) << "the journal is on another disk";
     EXPECT_TRUE(std::filesystem::is_empty(disk.path()));
     disk.attach();
     ASSERT_TRUE(wait_until([&] { return failure_of_first_directory(client).empty(); }));

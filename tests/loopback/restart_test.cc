@@ -126,18 +126,17 @@ TEST_F(Restarts, continue_a_long_multi_get_at_any_stage) {
   for (size_t i = 0; i < kCount; i++) EXPECT_EQ(data_of(views[i]), std::to_string(i));
 }
 
-TEST_F(Restarts, hang_up_on_an_old_libobj_and_honour_its_pins) {
+TEST_F(Restarts, honour_the_pins_of_a_client_that_never_calls) {
   const std::string data = pattern(kMiB, 1);
   ASSERT_THAT(put(client_, id_, data), Gives(OBJ_OK));
   obj_view view{};
   ASSERT_THAT(get(client_, id_, view), Gives(OBJ_OK));
   const void* const bytes = view.data;
-  const RawClient old(objd_.socket());
-  old.header().pin_cells_used = 1;
-  old.pins()[0] = view.private_[0];
+  const RawClient idle(objd_.socket());
+  idle.header().pin_cells_used = 1;
+  idle.pins()[0] = view.private_[0];
   ASSERT_THAT(obj_release(client_.get(), &view), Gives(OBJ_OK));
   restart();
-  EXPECT_TRUE(old.wait_for_end());
   restart();
   churn();
   EXPECT_EQ(std::memcmp(bytes, data.data(), kMiB), 0);

@@ -105,7 +105,7 @@ def test_no_call_fails_during_restarts(start):
 
 @pytest.mark.parametrize("same_host", ["auto", "off"])
 def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(cluster, same_host):
-    section = GUIDE.read_text().split("\n## Upgrade a running cluster\n")[1].split("\n##")[0]
+    section = GUIDE.read_text().split("\n## Restart within one protocol\n")[1].split("\n##")[0]
     commands = [line.split() for line in re.findall(r"^    \w+# objctl (.*)", section, re.M)]
     assert ["restart"] in commands
     nodes = [cluster.add(same_host=same_host) for _ in range(2)]

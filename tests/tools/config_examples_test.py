@@ -31,7 +31,7 @@ class ConfigExamples(unittest.TestCase):
         for block in blocks:
             with self.subTest(block), tempfile.TemporaryDirectory() as folder:
                 secret = pathlib.Path(folder, "secret")
-                secret.write_text("s")
+                secret.write_text("s" * 16)
                 secret.chmod(0o600)
                 text = block.replace("/etc/objd/secret", str(secret))
                 config = pathlib.Path(folder, "example.conf")

@@ -48,13 +48,20 @@ class Stop(ClusterCase):
         for name in (f"result/{number}" for number in range(6)):
             self.assertNotEqual(self.holds(busy, name), name in log.read_text(), name)
 
-    def test_the_last_takers_loss_of_its_own_objects_or_of_one_replica_is_no_failure(self):
+    def test_the_loss_of_one_replica_or_of_the_last_nodes_own_objects_is_no_failure(self):
         first = self.node("--pool", "give")
         second = self.node()
         self.keep(first, 1, "--replicas", "2")
-        second.run("put", "--keep", "--name", "own", "-", data=b"x")
         second.stop()
-        self.assertEqual(second.process.returncode, 0)
+        first.stop()
+        self.assertEqual((second.process.returncode, first.process.returncode), (0, 0))
+
+    def test_the_loss_of_its_own_object_beside_a_node_that_takes_none_is_a_failure(self):
+        self.node("--pool", "give")
+        second = self.node()
+        self.keep(second, 1)
+        second.stop()
+        self.assertEqual(second.process.returncode, OBJECTS_LOST)
 
     def test_a_restarted_node_still_knows_which_objects_are_not_its_own(self):
         heir = self.node()

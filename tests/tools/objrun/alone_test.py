@@ -45,7 +45,7 @@ class Alone(jobs.JobTest):
         self.env["STATE_DIRECTORY"] = str(self.folder)  # as in a service that starts jobs
         folder = self.status(SMALL)["config"]["state_directory"]["value"]
         self.assertRegex(folder, f"^{self.folder}/objrun-.*/state$")
-        self.assertEqual(list(self.folder.iterdir()), [])
+        self.assertEqual([each.name for each in self.folder.iterdir()], ["bin"])
 
     def test_the_state_lasts_as_long_as_the_users_storage(self):
         for name, option, place in ("own", "", ""), ("shared", "?shared=true", "state-1"):

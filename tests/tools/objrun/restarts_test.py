@@ -147,7 +147,7 @@ class Restarts(jobs.JobTest):
         self.lose("host1")
         new = self.agent("host3")
         self.start_worker(new, RESUME, 0, 2, port=2)
-        wait_until(lambda: len(list(self.folder.glob("objrun-*/*.decisions"))) == 2)
+        wait_until(lambda: len(list(self.folder.glob("objrun-*/state/*.decisions"))) == 2)
         self.start_worker(second, RESUME, 1, 2, port=2)
         self.assertEqual(self.outputs([new, second]), [RESUMED] * 2)
         self.end(new, second)
