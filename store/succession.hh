@@ -21,8 +21,8 @@
 
 namespace obj {
 
-// What a store needs to take over an object in place. Later releases read this and SavedStore
-// (base/fields.hh).
+// What a store needs to take over an object in place. The restart manifest carries this and
+// SavedStore.
 struct SavedObject {
   enum class State : uint8_t {
     kSealed,

@@ -32,7 +32,7 @@ Trouble trouble_at_peer(Reason reason) {
     case Reason::kError:
     case Reason::kStall: break;
   }
-  return {Reason::kError, "the peer's queue pair failed"};  // also a reason of a later release
+  return {Reason::kError, "the peer's queue pair failed"};
 }
 
 }  // namespace
