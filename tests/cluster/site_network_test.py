@@ -12,7 +12,6 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
 import unittest
 
 from support import OBJD, OBJDIR, TRANSPORT, Cluster, ClusterCase, wait_until

@@ -110,7 +110,8 @@ platform.machine = lambda: "x86_64"
         self.assertIn("FAILED first  exit code -1", printed)
 
     def test_a_part_that_skips_hides_no_other_and_has_a_rule_of_its_own(self):
-        self.plant("ci/expected_skips.txt", "always slow tier -- planted\nalways slow first -- too\n")
+        self.plant("ci/expected_skips.txt",
+                   "always slow tier -- planted\nalways slow first -- too\n")
         self.plant_parts(tier="exit 77", first="exit 77")
         self.assertEqual(self.run_test("--long")[0][-1], "2 passed, 0 failed, 2 skipped")
 

@@ -121,7 +121,8 @@ def test_the_state_lasts_only_with_a_spill_directory_and_never_in_the_home(tmp_p
     for variable in "XDG_STATE_HOME", "XDG_CONFIG_HOME", "STATE_DIRECTORY":
         monkeypatch.setenv(variable, str(tmp_path / "home"))
     (spill := tmp_path / "spill").mkdir()
-    for settings, lasts in ({"socket": tmp_path / "sock"}, False), ({"spill_directory": spill}, True):
+    cases = ({"socket": tmp_path / "sock"}, False), ({"spill_directory": spill}, True)
+    for settings, lasts in cases:
         with support.start(**settings) as store:
             support.objctl(store, "scope", "create", "models", "--lasting")
         with support.start(**settings) as store:

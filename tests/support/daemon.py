@@ -17,7 +17,7 @@ SMALL = {"object_store_memory": "16M", "objects_max": 4096, "huge_pages": "off",
 
 
 class Daemon:
-    """Its configuration file, socket, log, state and storage are in `folder`. Cluster makes and ends it.
+    """Its configuration file, socket, log, state and storage are in `folder`. Cluster owns it.
 
     `settings` go into the file, unless they are None, and `flags` override them. It starts through
     a symbolic link to `installed`, which a test can point at another program. The words of `on`

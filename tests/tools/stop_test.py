@@ -98,7 +98,8 @@ class Stop(ClusterCase):
 
     def test_a_full_disk_is_a_failure(self):
         log = new_folder(self) / "log"
-        node = self.node("--spill-capacity", "16M", "--log-file", log, has_storage=True, memory="64M")
+        node = self.node("--spill-capacity", "16M", "--log-file", log, has_storage=True,
+                         memory="64M")
         self.keep(node, 1, size=32 * MIB)
         node.stop()
         self.assertEqual(node.process.returncode, OBJECTS_LOST)
