@@ -3,7 +3,7 @@ project('objd',
   version: '0.6.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
-  default_options: ['buildtype=release', 'warning_level=3', 'c_std=c11', 'b_ndebug=false',
+  default_options: ['buildtype=release', 'warning_level=3', 'c_std=c2x', 'b_ndebug=false',
     # Headers take most of the time to compile, so sources are compiled in groups.
     'unity=on', 'unity_size=64']
     # Without dpkg-dev, Meson chooses lib64 on Debian, where neither CMake nor the loader looks. The

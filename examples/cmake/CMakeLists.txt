@@ -3,7 +3,7 @@
 #
 #   cmake -G Ninja -S examples/cmake -B build-examples [-DCMAKE_PREFIX_PATH=PREFIX]
 #   cmake --build build-examples
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(obj_examples LANGUAGES CXX Fortran)
 
 find_package(obj 0.2 REQUIRED)

@@ -300,7 +300,8 @@ cdef class CreateCall(Call):
 
 def version_of(Client client not None, Pin pin not None, key):
     cdef VersionCall call = VersionCall(pin)
-    call.begin(pin.session)
+    # Without the cast, Cython 0.29 writes C with a wrong pointer type, which GCC 14 refuses.
+    (<Call>call).begin(pin.session)
     cdef int status = client.finish(pin.session, call, 0)
     if status != OBJ_OK:
         raise failure(status, key)

@@ -52,4 +52,5 @@ def pin_newer(Client client not None, key, after, timeout):
         status = client.finish(session, call, call.timeout_ms)
     if status != OBJ_OK:
         raise failure(status, key)
-    return call.collect_results(session, None)[0], call.version
+    # The cast: see version_of().
+    return (<Call>call).collect_results(session, None)[0], call.version
