@@ -19,7 +19,8 @@ verbs_test = executable('verbs_test',
   dependencies: verbs_deps)
 foreach name, options : {
   'cluster': {},
-  'cluster_short': {'suite': 'rxe_cross', 'args': ['--file=verbs/cluster', '--gtest_filter=*and_doorbells']},
+  'cluster_short': {'suite': 'rxe_cross', 'args': ['--file=verbs/cluster', '--gtest_filter=*keeps_no_copy']},
+  'cluster_counts': {'suite': 'rxe_counts', 'args': ['--file=verbs/cluster', '--gtest_filter=*and_doorbells']},
   'cluster_direct_reads_short': over_verbs + {'suite': 'rxe_cross', 'args': ['--file=cluster/direct_reads',
     '--gtest_filter=*neither_core*:*taken_the_memory']},
   'device_removal': {'is_parallel': false},
