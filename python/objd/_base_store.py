@@ -178,7 +178,8 @@ class BaseStore(Client):
     def close(self) -> None:
         """Aborts drafts and streams, interrupts waiting calls, and stops a daemon of start().
 
-        Waiting threads and tasks raise ClosedError. Values that were read stay valid.
+        Waiting threads and tasks raise ClosedError. Values that were read stay valid. Raises
+        LostError if that daemon has a `spill_directory` which could not take all its kept objects.
         """
         self._close()
         _awaiting.interrupt(self)
@@ -187,8 +188,10 @@ class BaseStore(Client):
             if (dependent := reference()) is not None:
                 dependent._discard()
         if self._daemon is not None:
-            self._daemon.stop()
-            _core.forget_ended_daemons()
+            try:
+                self._daemon.stop()
+            finally:
+                _core.forget_ended_daemons()
 
     def __del__(self) -> None:
         self._leave_if_shared()  # a session of its own ends, and its scopes with it

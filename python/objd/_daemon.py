@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Mapping
 
 from objd import _fork
-from objd._errors import StartError
+from objd._errors import LostError, StartError
 from objd._tcp_warning import TcpWarning
 
 # A shell supervises the daemon. Its input ends when the owner stops the daemon or dies, even by
@@ -24,9 +24,11 @@ trap '' TERM
 exec > /dev/null
 read -r _
 kill -TERM 0; kill -CONT 0
-wait
+wait $!; status=$?
 command -p rm -rf -- "$folder"
+exit $status
 """
+_GAVE_UP = 3  # the exit status of a stop that has lost a kept object
 _TEMPORARY_PATH_MAX = 80  # a socket's path has 107 bytes at most
 
 
@@ -78,6 +80,7 @@ class PrivateDaemon:
 
     def __init__(self, settings: Mapping[str, object]) -> None:
         self._supervisor: subprocess.Popen[bytes] | None = None
+        self._has_storage = "spill_directory" in settings
         self.tcp_warning = TcpWarning()
         self._lifeline, supervisor_input = socket.socketpair()
         _fork.register(self)
@@ -126,13 +129,20 @@ class PrivateDaemon:
         return self._lifeline.fileno() >= 0
 
     def stop(self) -> None:
-        """Returns when the daemon has ended. Does nothing in a forked child."""
+        """Returns when the daemon has ended. Does nothing in a forked child.
+
+        Raises LostError, once, if the daemon's storage has not taken all its kept objects.
+        """
         with contextlib.suppress(OSError):  # closed already
             self._lifeline.shutdown(socket.SHUT_WR)
         self._lifeline.close()
-        if self._supervisor is not None:
-            self._supervisor.wait()
+        was_running = self._supervisor is not None and self._supervisor.returncode is None
+        status = self._supervisor.wait() if self._supervisor is not None else 0
         self.tcp_warning.close()
+        if was_running and status == _GAVE_UP and self._has_storage:
+            raise LostError("objd has stopped, and has lost kept objects that it could not store: "
+                            "give spill_directory more room, or delete what you do not need "
+                            "before you close the store")
 
     def __del__(self) -> None:
         if hasattr(self, "_lifeline"):

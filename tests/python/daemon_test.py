@@ -128,3 +128,13 @@ def test_the_state_lasts_only_with_a_spill_directory_and_never_in_the_home(tmp_p
         with support.start(**settings) as store:
             assert (b"models" in support.objctl(store, "scopes")) == lasts
     assert not (tmp_path / "home").exists()
+
+
+def test_closing_fails_if_the_storage_has_not_taken_all_kept_objects(tmp_path):
+    store = support.start(memory="64M", spill_directory=tmp_path, spill_capacity="16M",
+                          stop_timeout_s=1)
+    for number in range(32):
+        store.put(str(number), os.urandom(1 << 20))
+    with pytest.raises(objd.LostError, match="spill_directory"):
+        store.close()
+    store.close()
