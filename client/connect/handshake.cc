@@ -48,7 +48,7 @@ std::unexpected<Status> connect_failure(const OpenRequest& request, int error) {
     case EPERM:
       return std::unexpected(fail(OBJ_EREFUSED,
                                   "no permission for %s: this user may not write to the socket or "
-                                  "enter its directory; members of the socket's group may",
+                                  "enter its directory; `objctl doctor` says how to get in",
                                   path));
     case EPROTOTYPE:
       return std::unexpected(fail(OBJ_EREFUSED, "what listens on %s is not objd", path));

@@ -77,7 +77,7 @@ start service $service $service "$environment" "$objd"
 
 (as $member $service "$objctl" put /etc/hostname --name greeting) > /dev/null || fail "a member of the group is not let in"
 (as 0 0 "$objctl" get name:greeting) | cmp - /etc/hostname || fail "root got something else"
-refused $stranger "members of the socket's group may" "$objctl" ls
+refused $stranger "says how to get in" "$objctl" ls
 
 # One's own comes first.
 start own $member $service "$objd"

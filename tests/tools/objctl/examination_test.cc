@@ -104,7 +104,7 @@ TEST(Examination, has_a_user_who_is_kept_out_let_in) {
   expect(check_daemon(facts), Verdict::kProblem, "no permission",
          "usermod --append --groups objd alice   # then log in anew");
   facts.refusal->group = "";
-  expect(check_daemon(facts), Verdict::kProblem, "no permission", "socket_mode = 0666");
+  expect(check_daemon(facts), Verdict::kProblem, "no permission", "socket_mode = 0660");
   facts.refusal->path = "/run/objd";
   facts.refusal->is_folder = true;
   expect(check_daemon(facts), Verdict::kProblem, "no permission", "chmod 755 /run/objd ");

@@ -31,7 +31,7 @@ std::string mend_of(const SocketRefusal& refusal) {
                        refusal.user);
   }
   if (refusal.is_folder) return "chmod 755 " + refusal.path + "   # as its owner";
-  return "socket_mode = 0666   # in objd.conf: lets every user in; then restart objd";
+  return "socket_mode = 0660   # in objd.conf: admits the socket's group; then restart objd";
 }
 
 }  // namespace
