@@ -17,4 +17,15 @@ inline bool is_own_file(const std::string& path) {
          about.st_uid == ::geteuid();
 }
 
+inline bool others_can_write(const struct stat& about) {
+  return (about.st_mode & (S_IWGRP | S_IWOTH)) != 0;
+}
+
+// Whether a stranger may have put the file into the folder. Root and the folder's owner are none,
+// and a file server may give this user's files another owner.
+inline bool is_planted(const struct stat& file, const struct stat& folder) {
+  return others_can_write(folder) && file.st_uid != ::geteuid() && file.st_uid != 0 &&
+         file.st_uid != folder.st_uid;
+}
+
 }  // namespace obj

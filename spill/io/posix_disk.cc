@@ -19,7 +19,9 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "base/os/own_file.hh"
 #include "spill/segment_format.hh"
+#include "spill/segment_name.hh"
 
 namespace obj {
 namespace {
@@ -207,6 +209,18 @@ Result<std::vector<std::string>> PosixDisk::list(DiskFile directory) {
   errno = 0;
   while (const dirent* entry = ::readdir(stream.get())) names.emplace_back(entry->d_name);
   if (errno != 0) return failed("readdir");
+  // Python unpickles what it gets, so a segment of a stranger could run code as this user.
+  const struct stat& folder = directories_.at(directory);
+  if (!others_can_write(folder)) return names;
+  for (const std::string& name : names) {
+    struct stat about{};
+    if (segment_number(name) && ::fstatat(own, name.c_str(), &about, AT_SYMLINK_NOFOLLOW) == 0 &&
+        is_planted(about, folder)) {
+      return std::unexpected(Error{ErrorCode::kInvalid, 0,
+                                   "a segment in it belongs to another user; spill to a folder "
+                                   "in which only this user can write"});
+    }
+  }
   return names;
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/byte_codec.hh"
 #include "base/log.hh"
+#include "base/os/own_file.hh"
 #include "spill/checksum.hh"
 #include "spill/journal/journal.hh"
 
@@ -204,7 +205,7 @@ Result<void> JournalFile::take_contents(int file) {
     return journal_call_failed("stat");
   }
   // In a folder such as /tmp, another user could plant tombstones.
-  if ((parent.st_mode & S_ISVTX) != 0 && about.st_uid != ::geteuid()) {
+  if (is_planted(about, parent)) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "it belongs to another user"});
   }
   if (!S_ISREG(about.st_mode) || about.st_size > kJournalBytesMax) {
