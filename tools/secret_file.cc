@@ -72,18 +72,6 @@ int make_secret(const std::filesystem::path& path) {
   return problem;
 }
 
-// The folders above need no check: whoever replaces this one there then owns it.
-std::expected<void, std::string> check_secret_folder(const std::string& folder) {
-  struct stat about{};
-  if (::stat(folder.c_str(), &about) != 0) return {};
-  if (about.st_uid != 0 && about.st_uid != ::geteuid()) {
-    return std::unexpected("lies in a folder of user " + std::to_string(about.st_uid) +
-                           ", who can replace it; set XDG_CONFIG_HOME to a folder of your own");
-  }
-  if ((about.st_mode & (S_IWGRP | S_IWOTH)) == 0) return {};
-  return std::unexpected("can be replaced by other users; chmod go-w " + shell_word(folder));
-}
-
 }  // namespace
 
 std::expected<std::string, std::string> read_secret_file(const std::string& path) {
@@ -119,14 +107,19 @@ std::string default_secret_path() {
 
 std::expected<std::string, std::string> read_or_make_secret(const std::string& path) {
   const std::string folder = std::filesystem::path(path).parent_path();
-  if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
+  if (std::string why = why_replaceable(folder, "XDG_CONFIG_HOME"); !why.empty()) {
+    return std::unexpected(why);
+  }
   if (const int problem = ::access(path.c_str(), F_OK) == 0 ? 0 : make_secret(path)) {
     return std::unexpected(
         "cannot be made: " + std::string(std::strerror(problem)) +
-        "; name a secret_file, or set XDG_CONFIG_HOME to a folder in which this user can write");
+        "; name a secret_file, or set XDG_CONFIG_HOME to a folder in which this user can write "
+        "files and hard links");
   }
   // Another user may have made the folder first.
-  if (auto safe = check_secret_folder(folder); !safe) return std::unexpected(safe.error());
+  if (std::string why = why_replaceable(folder, "XDG_CONFIG_HOME"); !why.empty()) {
+    return std::unexpected(why);
+  }
   struct stat about{};
   if (::stat(path.c_str(), &about) == 0 && S_ISREG(about.st_mode) &&
       (about.st_mode & (S_IRWXG | S_IRWXO)) != 0) {

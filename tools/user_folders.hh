@@ -10,9 +10,12 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
+#include <optional>
 #include <string>
 
+#include "base/os/own_file.hh"
 #include "base/os/unique_fd.hh"
+#include "base/shell_word.hh"
 
 namespace obj {
 
@@ -23,9 +26,33 @@ inline std::string folder_in_variable(const char* name) {
   return value != nullptr && value[0] == '/' ? value : "";
 }
 
-// $HOME, or else the home in the list of users, or else Debian's name for a missing one.
+// The folder's owner, unless that is root or this user, or the folder is missing.
+inline std::optional<uid_t> other_owner_of(const std::string& folder) {
+  struct stat about{};
+  if (::stat(folder.c_str(), &about) != 0 || about.st_uid == 0 || about.st_uid == ::geteuid()) {
+    return std::nullopt;
+  }
+  return about.st_uid;
+}
+
+// Why others can replace the folder's files, as a sentence about such a file; empty if they cannot.
+// `variable` chooses another folder. The folders above need no check: whoever replaces this one
+// there then owns it.
+inline std::string why_replaceable(const std::string& folder, const std::string& variable) {
+  if (const auto owner = other_owner_of(folder)) {
+    return "lies in a folder of user " + std::to_string(*owner) + ", who can replace it; set " +
+           variable + " to a folder of your own";
+  }
+  struct stat about{};
+  if (::stat(folder.c_str(), &about) != 0 || !others_can_write(about)) return "";
+  return "can be replaced by other users; chmod go-w " + shell_word(folder);
+}
+
+// $HOME, or else the home in the list of users, or else Debian's name for a missing one. Under
+// `sudo -E`, the variable names another user's home.
 inline std::string home_folder() {
-  if (std::string home = folder_in_variable("HOME"); !home.empty()) return home;
+  std::string home = folder_in_variable("HOME");
+  if (!home.empty() && !other_owner_of(home)) return home;
   const passwd* const user = ::getpwuid(::geteuid());
   return user != nullptr && user->pw_dir[0] == '/' ? user->pw_dir : "/nonexistent";
 }

@@ -118,5 +118,54 @@ class Modes(ClusterCase):
                 [OBJD, "--config", os.devnull, "--print-config", *flags], text=True))
 
 
+@unittest.skipUnless(os.geteuid() == 0, "gives files to another user")
+class Strangers(ClusterCase):
+    USER = 54321
+
+    def test_a_state_folder_that_another_user_can_fill_is_refused(self):
+        node = self.cluster.add()
+        state = node.status()["config"]["state_directory"]["value"]
+        node.stop()
+        os.chmod(state, 0o777)
+        self.assertNotEqual(node.start(waits=False).process.wait(60), 0)
+        self.assertIn(f"chmod go-w {state}", node.log())
+        os.chmod(state, 0o700)
+        os.chown(state, self.USER, -1)
+        self.assertNotEqual(node.start(waits=False).process.wait(60), 0)
+        self.assertIn(f"lies in a folder of user {self.USER}", node.log())
+
+    def test_the_home_of_another_user_is_not_used(self):
+        os.chown(home := new_folder(self), self.USER, -1)
+        shown = subprocess.check_output(
+            [OBJD, "--config", os.devnull, "--print-config"], text=True,
+            env=os.environ | {"HOME": str(home), "XDG_STATE_HOME": ""})
+        self.assertIn("/.local/state/objd/", shown)
+        self.assertNotIn(str(home), shown)
+
+    def test_a_segment_that_another_user_may_have_planted_is_not_served(self):
+        node = self.cluster.prepare(has_storage=True).start()
+        node.run("put", "--durable", "--name", "x", "-", data=b"data")
+        node.stop()
+        for segment in (node.folder / "spill").glob("*.seg"):
+            os.chown(segment, self.USER, -1)
+        self.assertEqual(node.start().get("x"), 4)  # as on a file server that maps its users
+        node.stop()
+        (node.folder / "spill").chmod(0o1777)
+        self.assertNotEqual(node.start(waits=False).process.wait(60), 0)
+        self.assertIn("a segment in it belongs to another user", node.log())
+
+    def test_decisions_that_another_user_may_have_planted_are_not_taken(self):
+        self.cluster.reserve_directories()
+        node = self.cluster.add(has_storage=True)
+        node.run("scope", "create", "planted", "--lasting")
+        state = node.status()["config"]["state_directory"]["value"]
+        node.stop()
+        os.rename(f"{state}/objd.decisions", planted := node.folder / "spill/objd.decisions")
+        os.chown(planted, self.USER, -1)
+        planted.parent.chmod(0o2775)
+        node.start(waits=False).wait_for_log("objd.decisions.*it belongs to another user")
+        self.assertTrue(planted.exists())
+
+
 if __name__ == "__main__":
     unittest.main()

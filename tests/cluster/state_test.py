@@ -8,10 +8,11 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 
-from support import OBJDIR, ClusterCase, free_address, new_folder, wait_until
+from support import OBJD, OBJDIR, ClusterCase, free_address, new_folder, wait_until
 
 RELEASE = pathlib.Path(__file__).parent / "release_0_5"
 
@@ -76,6 +77,16 @@ class Reboots(StateCase):
         wait_until(lambda: second.works("rm", "name:unknown"))
         self.assertIn(self.get_folder(second), (None, 24))
 
+    def test_a_node_has_one_state_whether_a_login_or_cron_starts_it(self):
+        def state_line(socket):
+            shown = subprocess.check_output([OBJD, "--config", os.devnull, "--print-config",
+                                             "--listen", "127.0.0.1:7471", "--socket", socket])
+            return next(line for line in shown.splitlines() if line.startswith(b"state_directory"))
+
+        of_login = state_line(f"/run/user/{os.geteuid()}/objd/objd.sock")
+        self.assertEqual(state_line(f"/tmp/objd-{os.geteuid()}/objd.sock"), of_login)
+        self.assertNotEqual(state_line("/tmp/another/objd.sock"), of_login)
+
     def test_puts_and_gets_work_while_a_node_of_the_last_run_is_missing(self):
         self.cluster.reserve_directories()
         first, second = self.cluster.add(), self.cluster.add()
@@ -121,6 +132,39 @@ class SpillDirectories(StateCase):
         node.start().stop()
         node.settings["spill_directory"] = disks
         self.assertEqual(self.get_folder(node.start()), 8)
+
+    def test_a_crash_of_a_node_alone_stays_with_the_directories_that_it_had(self):
+        node, _ = self.with_folder_on_two_disks()
+        whole, other = node.settings["spill_directory"], new_folder(self)
+        node.settings["spill_directory"] = other
+        node.start().kill()
+        node.settings["spill_directory"] = whole
+        self.assertEqual(self.get_folder(node.start()), 8)
+
+    def test_a_restart_may_add_one(self):
+        node, _ = self.with_folder_on_two_disks()
+        node.start().run("scope", "create", "models", "--lasting")
+        node.settings["spill_directory"] += f",{new_folder(self)}"
+        node.configure()
+        node.restart()
+        node.stop()
+        self.assertEqual(self.get_folder(node.start()), 8)
+        self.assertIn("models", scopes_of(node))
+        self.assertNotIn("_missing", node.log())
+
+    def test_the_state_stays_on_them_where_the_default_folder_is_in_memory(self):
+        disk = self.enterContext(tempfile.TemporaryDirectory(dir=os.path.dirname(OBJDIR)))
+        kind = subprocess.check_output(["stat", "-f", "-c", "%T", disk], text=True).strip()
+        if kind in ("tmpfs", "ramfs", "overlayfs"):
+            self.skipTest("the build is on no disk")
+        for variable in "XDG_STATE_HOME", "STATE_DIRECTORY":
+            with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+                node = self.cluster.prepare(spill_directory=disk, env={variable: memory},
+                                            directory_listen=free_address(), **self.cluster.common)
+                node.start().run("scope", "create", variable, "--lasting")
+                self.assertIn("XDG_STATE_HOME", scopes_of(node))
+                node.stop()
+                self.assertEqual(os.listdir(memory), [])
 
     def test_the_state_follows_them_to_another_socket_but_not_their_copy(self):
         settings = {**self.cluster.common, "directory_listen": free_address()}

@@ -38,7 +38,7 @@ Problem apply_etcd_urls(const std::string& text, EtcdOptions& etcd) {
     if (url.ends_with('/')) url.pop_back();
     if (!is_etcd_url(url)) {
       return "must be the client URLs of etcd's members, separated by commas, such as "
-             "http://10.0.0.1:2379,http://10.0.0.2:2379";
+             "https://10.0.0.1:2379,https://10.0.0.2:2379";
     }
     if (std::ranges::find(urls, url) != urls.end()) return "names " + url + " twice";
     if (!urls.empty() && url.starts_with("https") != urls.front().starts_with("https")) {

@@ -34,16 +34,6 @@ std::string plain_name(std::string text) {
   return text;
 }
 
-// The hash of `whole` tells apart the daemons that have the same `name`.
-std::string state_folder(const std::string& name, const std::string& whole) {
-  std::string top = folder_in_variable("XDG_STATE_HOME");
-  if (top.empty()) top = home_folder() + "/.local/state";
-  utsname host{};
-  ::uname(&host);
-  const std::string hash = to_hex(object_id_from_name(whole)).substr(0, 12);
-  return fs::path(top) / "objd" / plain_name(host.nodename) / (plain_name(name) + '-' + hash);
-}
-
 // systemd names the unit's folders with colons between them.
 std::string service_state_directory() {
   const std::string folders = folder_in_variable("STATE_DIRECTORY");
@@ -65,14 +55,13 @@ void remove_if_abandoned(const fs::path& folder) {
 
 }  // namespace
 
-std::string node_state_directory(const std::string& socket_path) {
-  std::error_code ignored;
-  const fs::path socket = fs::absolute(socket_path, ignored).lexically_normal();
-  return state_folder(socket.filename(), socket);
-}
-
-std::string objdir_state_directory(const std::string& address) {
-  return state_folder("objdir-" + address, address);
+std::string default_state_folder(const std::string& name, const std::string& whole) {
+  std::string top = folder_in_variable("XDG_STATE_HOME");
+  if (top.empty()) top = home_folder() + "/.local/state";
+  utsname host{};
+  ::uname(&host);
+  const std::string hash = to_hex(object_id_from_name(whole)).substr(0, 12);
+  return fs::path(top) / "objd" / plain_name(host.nodename) / (plain_name(name) + '-' + hash);
 }
 
 Setting state_directory_setting(
@@ -101,6 +90,9 @@ std::expected<UniqueFd, std::string> open_state_directory(const std::string& fol
     return std::unexpected(
         "the state cannot be kept in " + shell_word(folder) + ": " + std::strerror(problem) +
         "; set state_directory to a lasting folder in which this user can write");
+  }
+  if (const std::string why = why_replaceable(folder, "state_directory"); !why.empty()) {
+    return std::unexpected("the state in " + shell_word(folder) + ' ' + why);
   }
   const fs::path mark_path = fs::path(folder) / kDisposableFile;
   if (must_last && ::unlink(mark_path.c_str()) == 0) sync_folder(folder);

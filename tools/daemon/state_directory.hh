@@ -12,9 +12,9 @@
 
 namespace obj {
 
-// Folders below $XDG_STATE_HOME/objd/HOST, or else ~/.local/state/objd/HOST.
-std::string node_state_directory(const std::string& socket_path);
-std::string objdir_state_directory(const std::string& address);
+// A folder below $XDG_STATE_HOME/objd/HOST, or else ~/.local/state/objd/HOST. The hash of `whole`
+// tells apart the daemons that have the same `name`.
+std::string default_state_folder(const std::string& name, const std::string& whole);
 
 // Its default is $STATE_DIRECTORY, or else what `own_folder` returns. `take` gets the value, and
 // whether it is that folder.

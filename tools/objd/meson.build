@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 objd_settings_lib = static_library('objd_settings',
   'settings.cc',
+  'state_setting.cc',
   cpp_args: '-DOBJD_VERSION="' + meson.project_version() + '"',
   override_options: cold_options,
   dependencies: [node_parts, daemon_dep])

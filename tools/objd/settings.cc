@@ -28,7 +28,7 @@
 #include "tools/daemon/secret_settings.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/start_wait.hh"
-#include "tools/daemon/state_directory.hh"
+#include "tools/objd/state_setting.hh"
 #include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
@@ -630,12 +630,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
   std::ranges::move(etcd_settings_of(node.cluster.etcd), std::back_inserter(all));
   std::ranges::move(spill_settings_of(node.spill), std::back_inserter(all));
   std::ranges::move(fallback_settings_of(node.fallback), std::back_inserter(all));
-  all.push_back(state_directory_setting(
-      "a folder for the journal", [&] { return node_state_directory(node.socket_path); },
-      [&](const std::string& folder, bool is_default) {
-        node.state_directory = folder;
-        node.is_state_default = is_default;
-      }));
+  all.push_back(state_setting(node));
   all.push_back(start_wait_setting(command.start_wait_s));
   all.push_back(log_level_setting(command.log_level));
   all.push_back(log_file_setting(command.log_file));

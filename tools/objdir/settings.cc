@@ -30,7 +30,7 @@ Setting number(const std::string& key, const std::string& help, const std::strin
 Setting decisions_setting(ObjdirCommand& command) {
   // Nothing tells the next start of a directory on any port from another directory.
   const auto own_folder = [&listen = command.host.fabric.listen] {
-    return listen.ends_with(":0") ? "" : objdir_state_directory(listen);
+    return listen.ends_with(":0") ? "" : default_state_folder("objdir-" + listen, listen);
   };
   const auto take = [&command](const std::string& folder, bool is_default) {
     if (folder.empty()) return;
