@@ -256,8 +256,8 @@ objd.mount-_NUMBER_
 Start a private daemon:
 
 ```
-$ objd --config /dev/null --socket /tmp/try.sock --object-store-memory 1G &
-$ OBJD_SOCKET=/tmp/try.sock objctl status
+$ objd --config /dev/null --socket ~/try.sock --object-store-memory 1G &
+$ OBJD_SOCKET=~/try.sock objctl status
 ```
 
 # SEE ALSO

@@ -565,11 +565,13 @@ Lists
 
 	A folder that you name must exist, and may be a local spill directory. The default is $STATE_DIRECTORY, which the
 	service sets to /var/lib/objd. Without that variable, objd makes a folder below ~/.local/state/objd, or below
-	$XDG_STATE_HOME/objd, that is named by the host and by *socket*. *objd --print-config* shows it. If objd cannot make
-	it, only a node without *listen* and *spill_directory* starts, and keeps its journal beside its socket. Such a
-	folder is removed after 30 days without use, unless its node has had storage or decisions.
+	$XDG_STATE_HOME/objd. It is named by the host and by *socket*, or on a node without *listen* by its local spill
+	directories, if it has any. *objd --print-config* shows it. If objd cannot make it, or other users can write to it,
+	only a node without *listen* and *spill_directory* starts, and keeps its journal beside its socket. Such a folder
+	is removed after 30 days without use, unless its node has had storage or decisions.
 
-	The folder must last as long as the node's storage, so in a container name one on a volume. Each folder of
+	The folder must last as long as the node's storage. So where the default is on overlayfs, tmpfs or ramfs, as in a
+	container, objd takes the first local spill directory that is on none of these. Each folder of
 	*spill_directory* notes where its journal is. If the host's name, *socket* or this key changes, the next start
 	therefore moves the state. If the journal is gone, objd logs *journal_missing*, and the start counts as one after a
 	crash. On a node without such folders, move the files yourself while objd is stopped.
