@@ -28,7 +28,6 @@ constexpr size_t kProbeRoundTrips = 101;
 constexpr Error kProbeLate{ErrorCode::kTimeout, 0, "probe: no answer in time"};
 constexpr Error kProbeGreeted{ErrorCode::kInvalid, 0, "probe: the server spoke first or hung up"};
 constexpr Error kProbeUnasked{ErrorCode::kInvalid, 0, "probe: the peer sent an unexpected answer"};
-constexpr Error kProbeUnknown{ErrorCode::kVersion, 0, "probe: the peer's objd has no probe object"};
 constexpr Error kProbeCut{ErrorCode::kDisconnected, 0, "probe: the connection broke during a read"};
 constexpr Error kProbeDamaged{ErrorCode::kInvalid, 0, "probe: the data arrived damaged"};
 
@@ -162,8 +161,7 @@ void ReadProbe::on_message(std::span<const std::byte> message) {
   }
   const auto answers = decode_answers(message);
   if (answers && stage_ == Stage::kMessages) return on_round_trip();
-  const bool is_stale = answers && answers->front().kind == AnswerKind::kStale;
-  fail_stage(is_stale ? kProbeUnknown : kProbeUnasked);
+  fail_stage(kProbeUnasked);
 }
 
 void ReadProbe::on_round_trip() {

@@ -23,8 +23,6 @@ constexpr Error kOwnerPortLost{ErrorCode::kDisconnected, 0, "verbs: the owner's 
 constexpr Error kRecalled{ErrorCode::kCancelled, 0, "verbs: the owner has a better port"};
 constexpr Error kWrongMemory{ErrorCode::kInvalid, 0,
                              "verbs: the probe read shows memory of another process"};
-constexpr Error kOtherLayout{ErrorCode::kVersion, 0,
-                             "verbs: the owner lays its object table out differently"};
 constexpr Error kForgotten{ErrorCode::kCancelled, 0, "verbs: nobody reads from the node any more"};
 constexpr Error kGone{ErrorCode::kDisconnected, 0, "verbs: the node is gone"};
 constexpr Error kOtherKind{ErrorCode::kInvalid, 0,
@@ -327,7 +325,6 @@ void Links::offer_lanes(Link& link) {
 void Links::on_answer(PeerId peer, const Answer& answer) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
-  if (answer.table.version != table_.shape().version) return hang_up(*link, kOtherLayout);
   for (const AnsweredLane& answered : answer.lanes) {
     if (answered.index >= link->lanes.size()) return hang_up(*link, kOtherKind);
   }

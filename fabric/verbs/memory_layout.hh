@@ -64,11 +64,10 @@ struct NodeMemory {
 
 // Where the slots lie in the control segment.
 struct TableShape {
-  uint32_t version = 0;  // of the layout of header and slots
   uint32_t slot_count = 0;
   uint64_t slots_offset = 0;  // a multiple of kSlotBytes
 
-  static auto fields(auto& m) { return std::tie(m.version, m.slot_count, m.slots_offset); }
+  static auto fields(auto& m) { return std::tie(m.slot_count, m.slots_offset); }
   friend bool operator==(const TableShape&, const TableShape&) = default;
 };
 inline constexpr uint32_t kSlotBytes = 64;

@@ -24,9 +24,7 @@ Word word_at(verbs::Line line, size_t offset) {
 
 verbs::TableShape ReadableMemory::shape() const {
   const ControlHeader& header = table_.header();
-  return {.version = header.version,
-          .slot_count = header.slot_count,
-          .slots_offset = header.slots_offset};
+  return {.slot_count = header.slot_count, .slots_offset = header.slots_offset};
 }
 
 bool ReadableMemory::is_start_of(verbs::Line line, SourceNode node) const {

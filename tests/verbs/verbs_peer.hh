@@ -83,7 +83,6 @@ struct VerbsPeer {
     std::string secret{};
     VerbsReadsOptions verbs{};
     std::string listen = "127.0.0.1:0";
-    uint32_t version_offset = 0;
     bool lies_about_keys = false;
 
     // For tests with so many peers in one thread that their handshakes take seconds. To connect 64
@@ -103,7 +102,6 @@ struct VerbsPeer {
 
   explicit VerbsPeer(SourceNode self, const Options& options)
       : node(self), table(self, options.arena_bytes) {
-    table.version_offset = options.version_offset;
     UcxFabricOptions fabric_options;
     fabric_options.self = self;
     fabric_options.listen = options.listen;

@@ -322,7 +322,7 @@ TEST(VerbsReads, one_reader_of_sixty_four_owners_connects_to_all) {
   }
 }
 
-TEST(VerbsReads, a_wrong_secret_and_another_layout_are_refused_with_their_cause) {
+TEST(VerbsReads, a_wrong_secret_is_refused_with_its_cause) {
   VerbsPeer::Options secret;
   secret.secret = "right";
   VerbsPeer owner(kOwner, secret);
@@ -334,14 +334,6 @@ TEST(VerbsReads, a_wrong_secret_and_another_layout_are_refused_with_their_cause)
   ASSERT_TRUE(run_until({&owner, &stranger}, [&] { return stranger.completions.done == 1; }));
   EXPECT_EQ(stranger.completions.reads.at(1).error().code, ErrorCode::kDisconnected);
   EXPECT_NE(stranger.path().text.find("secret"), std::string::npos) << stranger.path().text;
-
-  VerbsPeer::Options newer = secret;
-  newer.version_offset = 1;
-  VerbsPeer other({3, 3}, newer);
-  other.connect(owner);
-  other.read(kOwner, 1, 0, other.landing().first(64));
-  ASSERT_TRUE(run_until({&owner, &other}, [&] { return other.completions.done == 1; }));
-  EXPECT_NE(other.path().text.find("table"), std::string::npos) << other.path().text;
 }
 
 TEST(AddressPort, is_the_port_that_the_gid_tables_have_the_address_on) {

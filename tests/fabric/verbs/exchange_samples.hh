@@ -29,7 +29,7 @@ inline Answer sample_answer() {
   memory.table = {
       .address = 0x7f1000000000, .size_bytes = 1 << 20, .piece_bytes = 1 << 20, .keys = {21}};
   return {.number = 3,
-          .table = {.version = 1, .slot_count = 1000, .slots_offset = 8192},
+          .table = {.slot_count = 1000, .slots_offset = 8192},
           .lanes = {{.index = 0,
                      .verdict = LaneVerdict::kConnected,
                      .memory = 0,

@@ -68,7 +68,7 @@ class TestTable : public verbs::SharedTable {
   std::span<std::byte> window() const override { return window_.bytes(); }
   verbs::TableShape shape() const override {
     const ControlHeader& header = objects_.header();
-    return {header.version + version_offset, header.slot_count, header.slots_offset};
+    return {header.slot_count, header.slots_offset};
   }
   bool is_start_of(verbs::Line line, SourceNode node) const override {
     uint64_t magic, incarnation;
@@ -77,8 +77,6 @@ class TestTable : public verbs::SharedTable {
                 sizeof incarnation);
     return magic == kControlMagic && incarnation == node.incarnation;
   }
-
-  uint32_t version_offset = 0;  // as another version would say
 
  private:
   Mapping arena_;

@@ -60,7 +60,7 @@ Finding handshake_problem(const std::string& address, const std::string& text) {
   }
   if (text.contains("upgrade")) {
     return {"connect", Verdict::kProblem, address + ": " + text,
-            "objd --version   # on both nodes; upgrade and restart the older one"};
+            "objd --version   # on both nodes; stop the cluster, and upgrade all daemons"};
   }
   if (text.contains("does not offer this service")) {
     return {"connect", Verdict::kProblem, address + " is a directory, not a node", kSeeListen};
@@ -149,10 +149,6 @@ Finding check_tcp_read(const Json& report) {
   const std::string from = path.transport + " from " + path.port + ": ";
   if (!path.bytes_per_s) {
     const std::string text = as_text(field(report, "failure", "text"));
-    if (text.contains("no probe object")) {
-      return {"read", Verdict::kWarning, from + "the peer's objd is too old for this step",
-              "upgrade objd on that node", path};
-    }
     return {"read", Verdict::kProblem, from + "messages pass, but large reads fail: " + text,
             "ip link   # on both hosts: the mtu must be equal, and the switches must carry it",
             path};
