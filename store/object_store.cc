@@ -219,10 +219,6 @@ std::optional<ObjectInfo> ObjectStore::look(ObjectRef ref) const {
   return info(ref.slot);
 }
 
-std::optional<ObjectInfo> ObjectStore::look_staged(ObjectRef ref) const {
-  return staged_.find(ref, kStagedSession) ? std::optional(info(ref.slot)) : std::nullopt;
-}
-
 std::optional<ObjectInfo> ObjectStore::look_up(const ObjectId& id) const {
   const auto slot = table().find(id);
   if (!slot) return std::nullopt;

@@ -183,8 +183,6 @@ class ObjectStore {
   // ---- looking ----------------------------------------------------------------------------------
   // The object `ref`, sealed or not, if it is in the index. Costs no look at anybody's pins.
   std::optional<ObjectInfo> look(ObjectRef ref) const;
-  // The same for a staged put of kStagedSession.
-  std::optional<ObjectInfo> look_staged(ObjectRef ref) const;
   // The same by id.
   std::optional<ObjectInfo> look_up(const ObjectId& id) const;
   // The same by slot. No object is in a slot from table().first_unused() on.

@@ -254,7 +254,7 @@ class ObjectTable {
   Slot* slots_ = nullptr;
   uint64_t bucket_mask_ = 0;
 
-  // Not in the segment, because released clients refuse a successor's table that is larger.
+  // Not in the segment, since only objd uses it.
   struct Free {
     void operator()(void* memory) const { std::free(memory); }
   };

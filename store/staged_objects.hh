@@ -11,8 +11,8 @@
 
 namespace obj {
 
-// A staged object is unsealed and not in the index. Of the store's other calls only abort() and
-// look_staged() take it.
+// A staged object is unsealed and not in the index. Of the store's other calls only abort()
+// takes it.
 //
 // Lifetime: both must outlive it.  Threads: the reactor thread.
 class StagedObjects {

@@ -70,7 +70,6 @@ WayBack WayBack::leave(ManifestFile& out, const std::string& installed,
           .arguments = arguments};
 }
 
-// A release that does not know the variable passes it on, after it has closed the descriptors.
 std::optional<WayBack> WayBack::receive() {
   const char* const value = std::getenv(kWayBackVariable);
   if (value == nullptr) return std::nullopt;
