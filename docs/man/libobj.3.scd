@@ -66,8 +66,7 @@ Streams may move between threads as views do. The library calls no callbacks, ex
 
 A call that changes something has three outcomes: it took effect, it changed nothing, or its outcome is unknown. An
 outcome is unknown if objd ends or stays silent after it was asked, or if it could not learn the result from the other
-nodes. With an objd older than release 0.3, each OBJ_EUNAVAILABLE, OBJ_ETIMEOUT and OBJ_ECANCELLED of a put's seal or of
-another change counts as unknown.
+nodes.
 
 For a request, ask *obj_outcome_unknown*() after the call that collects it. To tell several requests apart, collect them
 with *obj_test*(), *obj_wait_any*() or *obj_collect*().
@@ -174,11 +173,10 @@ A range of a spilled object of 128 KiB or more, or of 1 MiB or more in a bucket,
 of 4 KiB and their checksums. A smaller or compressed object is read whole. So is one that release 0.1 has written, for its
 first range; further ranges within a minute cost the pieces of 1 MiB that they touch.
 
-With OBJ_RANGE_NO_WAIT, an absent object fails in all its ranges. An objd before release 0.3 waits in all the cases that
-OBJ_RANGE_MISS_FAST adds. A range with OBJ_RANGE_FROM_END or OBJ_RANGE_CLIP may take a second round trip.
+With OBJ_RANGE_NO_WAIT, an absent object fails in all its ranges.
+A range with OBJ_RANGE_FROM_END or OBJ_RANGE_CLIP may take a second round trip.
 
-Use _if_versions_ to read data and metadata from one put. With an objd before release 0.4, OBJ_RANGE_METADATA reads only
-objects in this node's memory, and without _if_versions_.
+Use _if_versions_ to read data and metadata from one put.
 
 ; obj.h from obj_range
 
@@ -195,7 +193,7 @@ pool has room, and else transparent ones, as far as the kernel gives them.
 file or punch a hole anywhere in it: reads into the buffer then fail until it is registered again.
 
 Both calls return OBJ_ELIMIT if the node's buffers would exceed *registered_memory_max* (*objd.conf*(5)) or number more than
-16384, OBJ_ENOMEM if the pages cannot be had, and OBJ_EREFUSED if objd is of release 0.1.
+16384, and OBJ_ENOMEM if the pages cannot be had.
 
 *obj_free*() and *obj_unregister*() return when objd and its ports have let go of the buffer.
 
@@ -218,8 +216,7 @@ as OBJ_ENOMEM.
 
 An object that *obj_lookup*() finds counts as used, so it is not the next to be evicted. The list may have any length
 and may repeat ids. Up to 2,048 ids take one round trip to the directory, or a few if their names have more than about
-400 bytes. With OBJ_LOOKUP_NO_USE, *obj_lookup_with*() counts no use, and so connects to none of the holders. An objd before
-release 0.5 ignores that flag.
+400 bytes. With OBJ_LOOKUP_NO_USE, *obj_lookup_with*() counts no use, and so connects to none of the holders.
 
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 
@@ -242,8 +239,7 @@ exclusive or replicated one, returns only when the directory knows of it.
 The objects of a silent node are not absent until that node is lost (*node_loss_timeout_s*). Meanwhile lookups, gets and
 reads of ranges wait, or fail with OBJ_ETIMEOUT or OBJ_EUNAVAILABLE, and the message names the node.
 
-*obj_get_versioned*() and *obj_view_version_async*() take one round trip to objd, and return OBJ_EREFUSED if objd is
-older than release 0.3.
+*obj_get_versioned*() and *obj_view_version_async*() take one round trip to objd.
 
 ; obj.h from obj_place
 

@@ -292,8 +292,8 @@ These options may come before or after the command.
 *restart*
 	Replace the daemon by the installed program, in the same process and with the same arguments. The new program
 	reads the configuration again. Objects, scopes, pins, unsealed objects and registered buffers stay, and views
-	stay valid. Calls wait and then go on. Counters begin at 0. A program with libobj 0.1 gets OBJ_EDISCONNECTED,
-	and keeps its views. A node near its _memory_limit_ first evicts objects that it may drop, to make room.
+	stay valid. Calls wait and then go on. Counters begin at 0.
+	A node near its _memory_limit_ first evicts objects that it may drop, to make room.
 
 	The command fails, and the old daemon goes on, if the new program or its configuration is bad, if the node is
 	draining, or if a put or delete still waits for storage or other nodes after 3 s (1 s without a leader).
@@ -525,7 +525,7 @@ add new ones.
 	all that the client did not copy from this node's memory itself.
 
 	Clients count their lookups, ranges and local hits in shared memory. Above 16 threads in a process, some counts
-	can be lost. A libobj of release 0.2 counts no lookups and ranges, and counts all its local uses as gets.
+	can be lost.
 
 *buffers*: count, bytes, small_page_bytes, bytes_max, refusals, disk_direct_bytes, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
 	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. small_page_bytes
@@ -577,7 +577,7 @@ add new ones.
 	leader knows its objects.
 
 	leader_figures has the last leader's nodes_alive, nodes_dead and objects, the memory_bytes and memory_limit_bytes of
-	its process, and since its start requests, busy_s and last_store_error. It is null with a leader of release 0.2.
+	its process, and since its start requests, busy_s and last_store_error.
 
 	etcd is null without one. Otherwise it has what the leader last saw: members (those of its setting *etcd*),
 	members_down with their down_urls, size_bytes, quota_bytes (null if etcd does not tell it) and alarms.
@@ -620,13 +620,13 @@ add new ones.
 	fallen_back those that use TCP after trouble in the last two minutes. fallbacks counts that trouble since
 	start, as error, stall, probe, set_up, no_port, limit and restart. trouble describes the last, or is null.
 	The metrics objd_cluster_messages_sent_total and objd_cluster_messages_fallbacks_total have the labels
-	transport and reason. An older objd lacks this section.
+	transport and reason.
 
 *cluster.hints*: capacity, right, wrong, read_ahead_blocks, read_ahead_ids
 	A location hint names the node that probably has an object, so that a read need not ask the directory.
 	capacity is the number that this node can hold; see hints_max in *objd.conf*(5). right counts the hints whose
 	node had the object, and wrong those whose node did not deliver it. read_ahead_blocks counts the blocks of ids
-	that objd has read ahead from holders, and read_ahead_ids the ids in them. An older objd lacks this section.
+	that objd has read ahead from holders, and read_ahead_ids the ids in them.
 
 *cluster.direct*: reads, tcp_bytes, verbs_bytes, granted, granted_verbs, refused, failed_set_ups, set_ups_failing, served_connections, trouble
 	The ranges that this node's clients have read straight from other nodes, and their bytes, which also
@@ -690,7 +690,7 @@ the directory does not answer.
 
 *nodes*: self, nodes
 	self is this node's number. Each of nodes has node, incarnation (as in the status report), status
-	("alive", "dead" or "unknown"), address, version (null for release 0.2), arena_bytes, used_bytes and load (the node's own measure;
+	("alive", "dead" or "unknown"), address, version, arena_bytes, used_bytes and load (the node's own measure;
 	larger is busier).
 
 	transport is what this node uses to read from that one: "verbs", "ucx", "connecting" or "none".
