@@ -359,7 +359,12 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
   reply(peer, wire::encode_registered(writer_, answer));
   if (!registration) {
     const Error& why = registration.error();
-    drop(peer, why, level_of_refusal(message.info.node.node, why.code));
+    if (peer.is_node()) drop(peer, why);  // it registers twice
+    if (peer.hung_up) return true;
+    log::write(level_of_refusal(message.info.node.node, why.code), "directory_peer_dropped",
+               {{"peer", peer.id}, {"why", why}});
+    // The node hangs up when it has read why. If we did, that could overtake the answer.
+    peer.hung_up = true;
     return true;
   }
   if (!trouble_.empty()) tell_trouble(peer);

@@ -96,7 +96,7 @@ TEST(DirectoryServer, takes_a_bundle_in_order_and_refuses_a_nested_or_malformed_
   EXPECT_EQ(service.transport.hung_up, (std::vector<PeerId>{2, 3}));
 }
 
-TEST(DirectoryServer, tells_an_older_incarnation_why_before_it_hangs_up) {
+TEST(DirectoryServer, tells_an_older_incarnation_why_and_lets_it_hang_up) {
   Service service;
   service.up(1);
   service.say(1, wire::encode_register(service.writer, TestDirectory::info(7, 5)));
@@ -106,7 +106,9 @@ TEST(DirectoryServer, tells_an_older_incarnation_why_before_it_hangs_up) {
   const auto sent = service.sent_to(2);
   ASSERT_EQ(sent.size(), 1u);
   EXPECT_EQ(sent[0].as<wire::Registered>().status, wire::RegisterStatus::kOldIncarnation);
-  EXPECT_EQ(service.transport.hung_up, std::vector<PeerId>{2});
+  EXPECT_TRUE(service.transport.hung_up.empty());  // the end could overtake the answer
+  service.say(2, wire::encode_register(service.writer, TestDirectory::info(8, 1)));
+  EXPECT_TRUE(service.sent_to(2).empty());
 }
 
 TEST(DirectoryServer, answers_a_whole_brief_lookup_however_long_the_names_are) {
