@@ -301,7 +301,7 @@ TEST(GoldenMessages, commits) {
   to_node.expect(commits::Refused{put, commits::Refused::Why::kNotStored},
                  "011b001800a1a20000000000000000000000000000050000000000000002");
   to_node.expect(commits::Publish{put, true},
-                 "021a001800a1a200000000000000000000000000000500000000000000");
+                 "021b001800a1a20000000000000000000000000000050000000000000001");
   to_node.expect(commits::Settled{}, "030000");
   to_node.expect(commits::Drop{put}, "041a001800a1a200000000000000000000000000000500000000000000");
   EXPECT_EQ(to_node.missing(), 0U);

@@ -239,6 +239,8 @@ def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
                 store.put(f"kept/{number}", half, timeout=support.DEADLINE)
         assert number > 50 and disk_mib(tmp_path) < 32.1
         assert store.get("kept/0") == half
+        with pytest.raises(objd.LostError):  # the rest is in memory only
+            store.close()
 
 
 def test_a_large_put_uses_the_space_between_small_records(tmp_path):

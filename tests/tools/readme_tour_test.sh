@@ -69,7 +69,7 @@ port=$(free_port)
 commands "$guide" 'Two machines' | sed -E "
   s|scp -p 10.0.0.1:|cp -p ../one/|
   s|10.0.0.1:7461|127.0.0.1:$port|; s|10.0.0.1:7462|127.0.0.1:$((port + 1))|; s|10.0.0.2:7461|127.0.0.1:0|
-  s| objd | objd --config /dev/null --object-store-memory 64M --transport ${OBJ_TEST_TRANSPORT:-auto} |
+  s| objd | objd --object-store-memory 64M --transport ${OBJ_TEST_TRANSPORT:-auto} |
   s|^([a-z]+)\\$ |cd ../\\1; export HOME=\$PWD XDG_CONFIG_HOME=\$PWD/.config OBJD_SOCKET=\$PWD/objd.sock; |" > "$dir/two_machines"
 if grep -E 'scp|10\.0\.' "$dir/two_machines"; then
   echo "these commands would leave this machine: extend the substitutions above" >&2
