@@ -27,8 +27,8 @@ constexpr size_t kInputBytesMax = 8192;
 
 Bytes framed(FuzzInput input) {
   ByteWriter out;
-  out.u64(kMagic).u64(kVersion);
-  uint64_t checksum = kVersion;
+  out.u64(kMagic).u64(kProtocol);
+  uint64_t checksum = kProtocol;
   for (Frame kind = Frame::kMessages; kind != Frame::kEnd;) {
     kind = input.is_empty() ? Frame::kEnd : static_cast<Frame>(input.below(4));
     const auto body = std::as_bytes(input.take_bytes(input.take<uint16_t>()));
