@@ -59,7 +59,7 @@ bool write_label(const std::string& path, const SpillIds::Label& label) {
   }
   const std::string folder = std::filesystem::path(path).parent_path();
   const UniqueFd parent(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  ::fsync(parent.get());
+  if (parent.get() >= 0) ::fsync(parent.get());
   return true;
 }
 

@@ -40,7 +40,9 @@ struct Launch {
   // Equal for launches that ask for the same daemons.
   std::string store_options() const {
     std::string text = options.interface + "\n" + obj::join_list(options.spill_folders);
-    for (const auto& [name, value] : options.settings) text.append("\n" + name + "=" + value);
+    for (const auto& [name, value] : options.settings) {
+      text.append("\n").append(name).append("=").append(value);
+    }
     return digest(text);
   }
 };

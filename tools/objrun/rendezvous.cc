@@ -84,7 +84,9 @@ Outcome<bool> Rendezvous::claim(const std::string& entry, const Invitation& invi
 std::optional<Invitation> Rendezvous::read(const std::string& entry) const {
   // Opening the folder makes an NFS client forget that the entry was missing.
   const obj::UniqueFd folder(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (folder.get() < 0) return std::nullopt;
   const obj::UniqueFd file(::openat(folder.get(), entry.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.get() < 0) return std::nullopt;
   // Whoever may write in the base can put a folder of their own in the place of ours.
   struct stat about{};
   if (::fstat(file.get(), &about) != 0 || about.st_uid != ::geteuid()) return std::nullopt;

@@ -36,7 +36,7 @@ Outcome<std::string> make_state_folder(const DaemonPlan& plan, const std::string
   const auto local = std::ranges::find(folders, false, &obj::SpillPath::is_shared);
   if (local != folders.end()) return local->path;
   // A node finds its records in a shared folder by its id, too.
-  const std::string path =
+  std::string path =
       folders.empty() ? of_job : folders.front().path + "/state-" + std::to_string(plan.node_id);
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
     return system_failure("cannot create " + path);
