@@ -8,12 +8,14 @@ import pathlib
 import pickle
 import shutil
 import signal
+import socket
 import subprocess
 
 import pytest
 
 import objd
 import support
+from objd import _keeper
 from support import MIB, objctl, wait_until
 
 
@@ -241,3 +243,27 @@ def test_ctrl_c_in_an_open_leaves_no_membership(store, monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         store.scope("job")
     assert support.status(store)["scopes"]["members"] == 0
+
+
+def test_a_job_has_one_keeper_of_a_scope(store):
+    with store.scope("job"), store.scope("set"):
+        for _ in range(3):
+            _keeper.keep(store, "set", "job")
+        assert scopes(store)["set"]["members"] == 2
+        # The list has a line for each connection that the keeper has not accepted yet.
+        name = _keeper.address_of(store, "set", "job")[1:]
+        wait_until(lambda: pathlib.Path("/proc/net/unix").read_text().count(name) == 1)
+
+
+@pytest.mark.parametrize("listens", [False, True] if os.geteuid() == 0 else [False])
+def test_a_strangers_socket_does_not_count_as_a_keeper(store, listens):
+    with store.scope("job"), store.scope("set"), socket.socket(socket.AF_UNIX) as stranger:
+        stranger.bind(_keeper.address_of(store, "set", "job"))
+        if listens:
+            os.seteuid(61901)
+            try:
+                stranger.listen()
+            finally:
+                os.seteuid(0)
+        _keeper.keep(store, "set", "job")
+        assert scopes(store)["set"]["members"] == 2
