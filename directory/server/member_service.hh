@@ -70,9 +70,8 @@ class MemberService : public DirectoryService {
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
   // The leader is about to remove puts. absence_change() then covers the store's note of that.
   void note_delete();
-  // The change of the store that recorded the last absence or folder. The put of a folder ends with
-  // a delete, so the next leader knows where its files were.
-  uint64_t absence_change() const { return std::max(absence_change_, folders_.last_addition()); }
+  // The change of the store that recorded the last absence.
+  uint64_t absence_change() const { return absence_change_; }
   // Stores the removal for the member, or writes the member off. Returns the store's change.
   uint64_t owe(NodeId node, const Tombstone& tombstone);
   // The same, in one record, for all members that are away and whose copies are unknown.

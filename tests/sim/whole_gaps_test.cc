@@ -290,5 +290,21 @@ TEST_F(WholeGaps, a_delete_returns_only_when_the_store_has_the_folders) {
   EXPECT_EQ(records(), 2U);
 }
 
+// Node 3 has the mark of a put or removal. If it died with the leader now, the next leader would
+// show the files that remain as a whole folder.
+TEST_F(WholeGaps, no_file_goes_before_the_store_has_the_folders) {
+  for (const char* name : {"b/1", "b/2"}) put(2, name);
+  ask(op::Delete{object_id_from_name("first")});
+  cluster_.decisions().commit_delay_ns = 2'000'000'000;
+  put(3, "b/mark");
+  cluster_.node(3).ask(op::Delete{object_id_from_name("b/1")});
+  cluster_.run_ms(200);
+  ASSERT_EQ(records(), 1U);
+  EXPECT_EQ(with_missing("b/"), (Names{"b/1", "b/2", "b/mark"}));
+  cluster_.run_ms(2000);
+  ASSERT_EQ(records(), 2U);
+  EXPECT_EQ(with_missing("b/"), (Names{"b/2", "b/mark"}));
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_gaps_test

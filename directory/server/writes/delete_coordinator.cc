@@ -206,12 +206,20 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
 
 // ---- deciding -----------------------------------------------------------------------------------
 
+// A put or removal of a folder may have left its mark on a node that the store does not link with
+// that folder yet. If that node and the leader died after a file had gone, nothing would tell the
+// next leader that the folder is incomplete.
+bool DeleteCoordinator::may_decide() {
+  return members_.may_delete() &&
+         state_.decisions().is_stored_or_failing(members_.folders().last_addition());
+}
+
 void DeleteCoordinator::step(uint64_t /*now_ns*/) {
   is_behind_ = false;
   if (open_.empty()) return;
   const bool has_work =
       !arrived_.empty() || !flushing_.empty() || !repeating_.empty() || !held_up_.empty();
-  if (has_work && members_.may_delete()) {
+  if (has_work && may_decide()) {
     for (const uint64_t number : std::exchange(repeating_, {})) {
       Delete& open = open_.at(number);
       open.is_repeating = false;

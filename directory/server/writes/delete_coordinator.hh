@@ -61,8 +61,8 @@ class DeleteCoordinator : public DirectoryService {
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
   // Returns false until the store has that decision.
   bool supersede(const PutName& winner);
-  // Deletes wait for a member. Their nodes have already removed their own puts.
-  bool is_held_back() { return !arrived_.empty() && !members_.may_delete(); }
+  // Deletes wait for a member or for the store. Their nodes have already removed their own puts.
+  bool is_held_back() { return !arrived_.empty() && !may_decide(); }
   // The table has lost a put that may return: a holder has neither removed it nor owes that.
   bool is_unfinished(const ObjectId& id) const;
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
@@ -138,6 +138,7 @@ class DeleteCoordinator : public DirectoryService {
   void add(Delete open);
   bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
+  bool may_decide();
   void leave_freed(Delete& open);
   void start(Delete& open);
   bool is_known(const Delete& open);
