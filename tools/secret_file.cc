@@ -22,6 +22,8 @@
 namespace obj {
 namespace {
 
+constexpr const char* kMachineConfigFolder = "/etc/objd";
+
 // Whose the file should be. A service has a user of its own, and root follows the advice.
 std::string our_name() {
   const passwd* const user = ::getpwuid(::geteuid());
@@ -55,10 +57,20 @@ std::unexpected<std::string> not_made_yet(const std::string& what, const std::st
                          our_name() + " /dev/stdin " + shell_word(path));
 }
 
+// The daemons of all users look for objd.conf in the machine's folder, and do not start if they
+// cannot enter it. Returns 0 or an errno.
+int make_folder_of_secret(const std::filesystem::path& folder) {
+  if (folder != kMachineConfigFolder) return make_private_folders(folder);
+  if (::mkdir(folder.c_str(), 0755) != 0) return errno == EEXIST ? 0 : errno;
+  if (::chmod(folder.c_str(), 0755) != 0) return errno;  // whatever the umask
+  sync_folder(folder.parent_path());
+  return 0;
+}
+
 // The file gets its name only when it is whole, and link() replaces no other, also over NFS.
 // Returns 0 or an errno.
 int make_secret(const std::filesystem::path& path) {
-  if (const int problem = make_private_folders(path.parent_path())) return problem;
+  if (const int problem = make_folder_of_secret(path.parent_path())) return problem;
   std::string draft = path.string() + ".XXXXXX";
   const UniqueFd file(::mkostemp(draft.data(), O_CLOEXEC));
   if (file.get() < 0) return errno;
@@ -101,7 +113,8 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
 
 std::string default_secret_path() {
   std::string folder = folder_in_variable("XDG_CONFIG_HOME");
-  if (folder.empty()) folder = ::geteuid() == 0 ? "/etc" : home_folder() + "/.config";
+  if (folder.empty() && ::geteuid() == 0) return std::string(kMachineConfigFolder) + "/secret";
+  if (folder.empty()) folder = home_folder() + "/.config";
   return std::filesystem::path(folder) / "objd/secret";
 }
 

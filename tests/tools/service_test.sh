@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # service_test.sh -- one machine, several users: who finds which objd, and whom nobody is fooled by
 #
-# The users are numbers, and /run and /tmp are this test's own. Needs root, and CAP_SYS_ADMIN.
+# The users are numbers, and /etc, /run and /tmp are this test's own. Needs root, and CAP_SYS_ADMIN.
 # Usage: service_test.sh BUILD_FOLDER UNIT
 set -euo pipefail
 
@@ -28,6 +28,9 @@ mkdir /run/build /run/logs
 mount --bind "$build" /run/build
 environment=$(sed -n 's/^Environment=//p' "$unit")
 mount -t tmpfs -o mode=1777 tmpfs /tmp
+cp -a /etc /run/etc
+rm -rf /run/etc/objd
+mount --bind /run/etc /etc
 cd /
 objd=/run/build/tools/objd/objd
 objctl=/run/build/tools/objctl/objctl
@@ -70,6 +73,14 @@ refused() {
   if said=$( (as "$user" "$user" "$@") 2>&1); then fail "user $user was let in: $*"; fi
   grep -qF "$words" <<< "$said" || fail "'$words' is not in: $said"
 }
+
+# Root's first daemon makes its secret in the folder in which those of all users look for objd.conf.
+usual_umask=$(umask)
+umask 077
+start root 0 0 -u XDG_CONFIG_HOME "$objd" --socket /run/root.sock --listen 127.0.0.1:0 --state-directory /run/state
+stop
+umask "$usual_umask"
+refused $stranger "Permission denied" env LC_ALL=C cat /etc/objd/secret
 
 # As the unit has it: RuntimeDirectory, Environment, and a user who is not root.
 install -d -m 755 -o $service -g $service /run/objd
