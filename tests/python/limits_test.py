@@ -222,8 +222,11 @@ def test_every_put_call_blames_a_full_table(timeout):
                 call()
 
 
-def disk_mib(folder):
-    return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file()) / MIB
+def disk_mib(store, folder):
+    """A running daemon could free space in one file and use it in the next, between their stats."""
+    with support.stopped(store):
+        blocks = sum(path.stat().st_blocks for path in folder.rglob("*") if path.is_file())
+    return blocks * 512 / MIB
 
 
 def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
@@ -232,12 +235,12 @@ def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
         for number in range(200):
             store.put(f"cache/{number}", half, cache=True, timeout=support.DEADLINE)
         assert "cache/0" not in store and "cache/150" in store
-        assert disk_mib(tmp_path) < 32.1
+        assert disk_mib(store, tmp_path) < 32.1
         store.put("large", bytes(10 * MIB), durable=True, timeout=support.DEADLINE)
         with pytest.raises(objd.StoreFullError, match="spill_capacity is 32"):
             for number in itertools.count():
                 store.put(f"kept/{number}", half, timeout=support.DEADLINE)
-        assert number > 50 and disk_mib(tmp_path) < 32.1
+        assert number > 50 and disk_mib(store, tmp_path) < 32.1
         assert store.get("kept/0") == half
         with pytest.raises(objd.LostError):  # the rest is in memory only
             store.close()
@@ -251,7 +254,7 @@ def test_a_large_put_uses_the_space_between_small_records(tmp_path):
             store.put_many({f"cache/{number}/{index}": page for index in range(15)}, cache=True)
             support.objctl(store, "spill", "--all")
         store.put("large", bytes(6 * MIB), durable=True, timeout=support.DEADLINE)
-        assert disk_mib(tmp_path) < 16.1
+        assert disk_mib(store, tmp_path) < 16.1
         records = support.status(store)["storage"]["objects"]
         assert records > 100
         with pytest.raises(objd.UnavailableError, match="spill_capacity is 16"):
