@@ -19,7 +19,7 @@ cc _FILE_.c $(pkg-config --cflags --libs obj)
 an object in place, without a copy. If the object is local, a get also sends no message to objd.
 
 An object has a 16-byte id, data, and metadata, which is a second range of the user's bytes. It is visible only
-when it is complete: from its seal until it is deleted or evicted.
+when it is complete: from its seal until it is deleted. Only a cache object may be evicted before.
 
 Each section begins with its concepts, and then lists its calls, types and constants as _obj/obj.h_ describes them.
 _obj/obj.hh_ wraps the calls for C++17, and _obj/obj.F90_ is a module for Fortran. In CMake, *find_package(obj)* defines
@@ -113,8 +113,13 @@ first one that finds a daemon reconnects. If that daemon is still starting, the 
 
 # PUTTING
 
-A plain put returns OBJ_EEXISTS if the id exists on this node. If two nodes put the same id, each reads its own object,
-and all other nodes read one of the two.
+A put that has returned is kept, unless it is a cache object, and every node finds it. Of several puts of one id, one
+succeeds. The others return OBJ_EEXISTS, from the put, the create or the seal. A create that meets an unsealed object on
+its own node waits for that seal or abort.
+
+In a cluster, a put takes one round trip to the leader. A batch shares it, and so do asynchronous puts and those of
+concurrent clients. A put waits for a leader, or for a silent node that may have its id, until its timeout and for at
+least 5 s. It then returns OBJ_EUNAVAILABLE. With OBJ_PUT_MISS_FAST it returns that at once.
 
 ; obj.h from obj_buffer
 
@@ -125,9 +130,8 @@ and all other nodes read one of the two.
 A put with _replicas_, of which there may be OBJ_REPLICAS_MAX, waits for missing nodes and for room until its timeout.
 Copies that are under way get at least 6 s.
 
-A put with OBJ_PUT_VISIBLE fails with OBJ_EEXISTS if lookups find another put of the id instead, unless it has
-OBJ_PUT_CACHE. To compare and set, pass the version from *obj_get_versioned*() as _if_version_. A scope or a TTL does
-not imply OBJ_PUT_KEEP.
+To compare and set, pass the version from *obj_get_versioned*() as _if_version_. Such a put returns OBJ_ELOST if the
+object is lost. OBJ_PUT_KEEP, OBJ_PUT_EXCLUSIVE and OBJ_PUT_VISIBLE describe every put, so they have no effect.
 
 ; obj.h from OBJ_PUT_KEEP
 
@@ -223,6 +227,7 @@ Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _sta
 - OBJ_OK: the object exists. Its place is OBJ_PLACE_LOCAL_MEMORY, OBJ_PLACE_LOCAL_STORAGE, OBJ_PLACE_REMOTE_MEMORY,
   OBJ_PLACE_REMOTE_STORAGE or OBJ_PLACE_SHARED_STORAGE.
 - OBJ_ENOTFOUND: it does not exist. The place is OBJ_PLACE_NOWHERE, or OBJ_PLACE_CREATING if this node has it unsealed.
+- OBJ_ELOST, with OBJ_PLACE_LOST: its last copy is gone. With OBJ_LOOKUP_MISS_FAST it is OBJ_ENOTFOUND instead.
 - OBJ_ETIMEOUT, with OBJ_PLACE_UNKNOWN: the object is not on this node, and the directory was unreachable or rebuilding
   until the deadline. In a cluster, a timeout of 0 gives this status to all objects of other nodes and to absent ones.
 
@@ -230,11 +235,8 @@ With OBJ_GET_IF_EXISTS, a node that is alone says at once that it lacks an objec
 for the seal of an unsealed object, but it does wait for the transfer of an object that exists. If the directory does
 not answer, the get ends with OBJ_ETIMEOUT. A timeout of 0 asks only this node, as for *obj_get*().
 
-For both a lookup and such a get, OBJ_ENOTFOUND means that this node lacked the object, and that the directory knew of no
-copy at some moment during the call. An object can exist although the directory does not know of it yet, because a put
-returns before its report has arrived. That usually takes less than a millisecond, but has no upper bound. A consumer that
-must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with OBJ_PUT_VISIBLE, and a replacing,
-exclusive or replicated one, returns only when the directory knows of it.
+For both a lookup and such a get, OBJ_ENOTFOUND means that the object did not exist at some moment during the call.
+Both find every put that has returned, on any node, and a miss takes one round trip.
 
 The objects of a silent node are not absent until that node is lost (*node_loss_timeout_s*). Meanwhile lookups, gets and
 reads of ranges wait, or fail with OBJ_ETIMEOUT or OBJ_EUNAVAILABLE, and the message names the node.
@@ -255,8 +257,8 @@ every value, use STREAMS.
 A ticket names an object and a node that holds it. Its bytes mean the same on every host, so a producer can send it in
 any message. *objctl*(1) takes the text of a ticket.
 
-A get by ticket asks that node for the object, and not the directory. It finds a put as soon as the put has returned, also
-with OBJ_GET_IF_EXISTS. It works while the directory is down or frozen if this node knows the holder's address. Unless
+A get by ticket asks that node for the object, and not the directory.
+It works while the directory is down or frozen if this node knows the holder's address. Unless
 *warm_connections* is 0, a node learns a sample of the addresses within seconds: those of 64 nodes, or of
 *warm_connections* nodes if that is more. It asks the directory for any other when it needs it.
 
@@ -308,8 +310,9 @@ open starts the scope afresh, with default settings.
 
 # LOST OBJECTS
 
-A kept object is lost when no node has had a copy for *node_loss_timeout_s*. Gets of it then fail with OBJ_ELOST, until
-it is put again or deleted, or its holder returns.
+A kept object is lost when no node has had a copy for *node_loss_timeout_s*. Gets, lookups and *obj_describe*()
+then give OBJ_ELOST, and listings of the cluster show it with OBJ_STATE_LOST. That lasts until it is put again or deleted,
+or its holder returns.
 
 ; obj.h from obj_loss
 
@@ -359,8 +362,12 @@ test did not get that far:
 # NAMES
 
 The calls that describe and list objects ask this node, or with OBJ_CLUSTER the directory. Named objects come by
-ascending name, and then the unnamed ones. Lost objects come in no order. The cost of a page of names does not depend on
+ascending name, and then the unnamed ones. With OBJ_LIST_LOST they come in no order. The cost of a page of names does not depend on
 how many other objects there are.
+
+A listing of the cluster has every put that had returned when it began, unless *obj_list_gaps*() says otherwise. Ask that
+after the last page, before you take a name for absent. *obj_delete_prefix*() without a cursor returns OBJ_EUNAVAILABLE
+if objects may have stayed.
 
 This loop lists one level of names. The item of a common prefix has the size 0.
 
@@ -434,7 +441,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 - OBJ_ENOTFOUND also ends a call that was told not to wait for a put.
 - OBJ_ETIMEOUT means that the object was being created, fetched or restored, that no newer version came, or that the other
   side of a stream is late.
-- OBJ_EEXISTS refers to this node, or for an exclusive put to any node.
+- OBJ_EEXISTS refers to any node, and its message has the size of the existing object.
 - OBJ_ELIMIT also stands for the limits in objd's settings.
 - OBJ_ETOOLARGE also means that the objects of one *obj_get_many*() do not fit together.
 - OBJ_ECANCELLED also comes from _is_cancelled_ of *obj_read_ranges*() or of a stream.

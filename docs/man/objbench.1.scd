@@ -319,7 +319,7 @@ pool, so they show what a user without root gets.
 	Delete of a 1 KiB object: us, p50.
 
 *local_evict*
-	Evicting one object, when 100,000 make room: us.
+	Evicting one cache object, when 100,000 make room: us.
 
 *list_first_page*
 	The first page of 256 names, on a node that is alone and has a million: us, p50. Baseline: the same among
@@ -394,21 +394,21 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 
 *delete_only_copy*
 	Delete of an object of 1 KiB that only this node holds, among three nodes: us, p50. Another node runs the
-	directory. Baseline: the exclusive put of that object.
+	directory. Baseline: the put of that object.
 
 *delete_32_nodes*
 	The same delete among 32 nodes, all on this machine. Baseline: among three.
 
 *replace_4k*
 	Median time of a replace of 4 KiB, of which one other node has a copy. Neither node runs the directory.
-	Baseline: an exclusive put of that size.
+	Baseline: a put of that size.
 
 *replicated_replace_64m*
 	Median time of a replace of 64 MiB with two replicas. Baseline: a plain put with two.
 
 *node_bytes_plain*, *node_bytes_named*, *directory_bytes_plain*, *directory_bytes_named*
 	Memory for each of 250,000 empty objects in their node, without the arena, and in the directory: bytes.
-	The named objects are kept, and have a TTL and a name of 32 bytes.
+	The named objects have a TTL and a name of 32 bytes.
 
 For the following figures, objbench connects to a private directory over TCP, as a node does.
 

@@ -33,7 +33,7 @@ These options may come before or after the command.
 
 *--timeout* _MS_
 	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory,
-	and then as long again for other nodes (default 10000; with *--replicas* or *--durable*, 30000 plus 100 for each MB that is
+	and then as long again for other nodes (default 30000; with *--replicas* or *--durable*, plus 100 for each MB that is
 	copied). *get* waits for the object (by default as long as some node has it or this node is
 	creating it; 0 asks only this node). *wait*, *follow* and *restore* wait for their objects (by default
 	indefinitely). For *prefetch* it is the lifetime of the request (default 600000). It also limits the
@@ -47,39 +47,37 @@ These options may come before or after the command.
 
 # COMMANDS
 
-*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--replace*] [*--if-version* _VERSION_] [*--visible*] [*--no-progress*]
+*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*] [*--if-version* _VERSION_] [*--no-progress*]
 	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
 	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
 	it is complete, and a failed put leaves nothing behind.
 
-	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. A
-	plain put fails if this node has the id, and usually asks no other node; if two nodes put the same id, each
-	reads its own object.
+	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. It also
+	fails if any node has an object with that id, so of several puts of one id, one succeeds. When it has
+	returned, every node finds the object.
 
 	With *--replace*, the object takes the place of the one with its id on all nodes. Readers get the old one or
 	the new one, and after the put only the new one. *--if-version* replaces only that version, which *lookup --json*
-	prints, and 0 succeeds only if there is no object. With *--visible*, the put returns when a lookup on any
-	node finds it, as replacing, exclusive and replicated puts always do. It fails if lookups find another put
-	of the id instead, unless it has *--cache*.
+	prints, and 0 succeeds only if there is no object. It fails if the object is lost. A put without it ends the loss.
 
 	The name is stored with the object. objctl refuses a name of more than 1024 bytes.
 
-	By default, a node without storage drops the least recently used objects when it needs room. With *--keep*,
-	the object is never dropped, though it may be spilled or moved. When there is no room anywhere, a put waits and
-	then fails with a message that names who holds the memory. With *--cache*, the object is dropped before others,
-	and also from storage when that is full.
+	The object is kept: it may be spilled or moved, but is never dropped. When there is no room anywhere, a put waits and
+	then fails with a message that names who holds the memory. With *--cache*, objd drops the object when it needs
+	room, also from storage when that is full.
 
 	*--scope* frees the object when that scope ends, and *--ttl* frees it after _SECONDS_, which may have a
-	fraction. Neither implies *--keep*. Of several *--exclusive* puts of one id in the cluster, one succeeds.
-	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*. It waits
-	for missing nodes and for room until the timeout. With *--durable*, which implies *--keep* too, it returns when each
-	replica is in storage. A node without storage refuses such a put, and holds no replica of it.
+	fraction. With *--replicas*, the put returns when _N_ nodes keep the object. It waits for missing nodes and for
+	room until the timeout. With *--durable*, it returns when each replica is in storage. A node without storage
+	refuses such a put, and holds no replica of it. *--cache* excludes *--durable* and more than one replica.
+
+	The options --keep, --exclusive and --visible describe every put. They are accepted and have no effect.
 
 *put* _FOLDER_ [*--name* _NAME_] [*--delete*] [_OPTION_...]
 	Store each file below _FOLDER_ as _NAME_/_PATH_, and print *name:*_NAME_/. _NAME_ is the folder's own name by
 	default. Python reads these files as objd://_NAME_/_PATH_. The options of *put* apply to each file, except for
-	*--if-version*. The files are kept unless *--cache* is given. objctl stores empty folders, but no times.
+	*--if-version*. objctl stores empty folders, but no times.
 	Of the permissions only the executable bit travels, as the metadata "objd:executable", unless *--metadata* is given.
 
 	objctl follows symbolic links. It stores nothing if it finds a broken link, a loop of links, a pipe, a socket or a
@@ -133,7 +131,7 @@ These options may come before or after the command.
 
 	The command writes a whole folder or fails. It waits for 60 s or *--timeout* while a put or removal of the folder is unfinished,
 	a silent node may have files of it, or the cluster has no leader. It fails at once if a file is lost, or may have been lost in a
-	crash; see *forget*. *--partial* takes the files that are there, with a warning. objctl cannot notice files that were evicted or have expired.
+	crash; see *forget*. *--partial* takes the files that are there, with a warning. objctl cannot notice cache objects that were evicted, or files that have expired.
 
 	With *--timeout*, objctl also waits for a folder that is not there yet. End _NAME_ with a slash to say that it is a folder.
 	Otherwise objctl cannot tell a folder from an absent object while no directory answers.
@@ -146,7 +144,7 @@ These options may come before or after the command.
 	objctl may skip values, but never misses the last one. If the object is absent or deleted, it waits for the next
 	put. *--timeout* applies to each value, and the command fails when it expires.
 
-*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--replace*] [*--visible*]
+*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*]
 	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
 	and the object's data is the concatenation of these files. The options are those of *put*, and apply to every
 	object. If an id repeats, its later lines fail; with *--replace* the last one counts. See LISTS.
@@ -159,19 +157,24 @@ These options may come before or after the command.
 	An object that no node has fails at once, and the others may take 60 s. With *--timeout* and without
 	*--if-exists*, objctl also waits for puts. See LISTS.
 
-*ls* [_PREFIX_] [*--cluster* [*--lost*|*--under-replicated*]] [*--prefix* _TEXT_] [*--after* _NAME_] [*--delimiter* _TEXT_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
-	List the objects in this node's memory and storage, with their names, owners and the options of their puts; ttl
-	is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and *--prefix* selects
-	names that begin with _TEXT_. Objects that appear or disappear meanwhile may or may not be listed.
+*ls* [_PREFIX_] [*--local*|*--cluster*] [*--lost*|*--under-replicated*] [*--partial*] [*--prefix* _TEXT_] [*--after* _NAME_] [*--delimiter* _TEXT_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
+	List the objects of all nodes, each once, with their names, owners, the number of nodes that have them, and the
+	options of their puts; ttl is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and
+	*--prefix* selects names that begin with _TEXT_. Every put that has returned is listed. Objects that appear or
+	disappear meanwhile may or may not be.
 
-	*--cluster* lists the objects of all nodes, each once, with the number of nodes that have it. Named objects
-	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints names page
-	by page. It waits up to 8 s for a directory that is rebuilding, and then fails rather than print a part of
-	the list. A node that is alone lists its own objects. objctl warns if the list may be incomplete, as when a silent node has such names.
+	Named objects come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints
+	names page by page. It waits up to 8 s for a directory that is rebuilding. A node that is alone lists its own objects.
 
-	*--lost* lists the kept objects that have no copy left, each with the node of its last copy. They stay
-	on the list until they are put again or deleted, or that node returns with them. *--under-replicated*
-	lists only the objects that fewer nodes keep than their puts asked for.
+	The command fails at the first page that may be incomplete, as when a silent node has such names, the cluster has no
+	leader, or a crash may have taken files of a folder; see *forget*. *--partial* lists what is known, with a warning.
+
+	*--local* lists the objects and copies in this node's memory and storage, and asks no other node. *--cluster* is
+	the default.
+
+	An object that has no copy left has the state *lost*, until it is put again or deleted, or its node returns with it.
+	*--lost* lists only those, each with the node of its last copy. *--under-replicated* lists only the objects that
+	fewer nodes keep than their puts asked for, the lost ones included.
 
 	*--after* leaves out the names up to _NAME_. To read a long list in parts, combine it with *--limit*, and
 	pass the last name of one part to the next.
@@ -179,21 +182,21 @@ These options may come before or after the command.
 	*--delimiter* shows the names that have _TEXT_ behind the prefix as one row for each common prefix, like the
 	folders of a file system. Such a row has the state *prefix* and no id, and *--quiet* leaves it out.
 
-	*--long* shows all fields, including views and pins, which takes one request to objd for each object.
+	*--long* shows all fields. With *--local* these include views and pins, which takes one request to objd for each object.
 	*--bytes* shows exact sizes, and *--quiet* only ids.
 
-	_STATE_ is *creating* (not yet sealed), *sealed*, *evicting* (leaving memory), or *spilled* (only in
-	storage). _SIZE_ is a number of bytes, optionally with K, M, G, T or P, which are powers of 1024: 64M,
+	_STATE_ is *creating* (not yet sealed), *sealed*, *evicting* (leaving memory), *spilled* (only in
+	storage), or *lost*. _SIZE_ is a number of bytes, optionally with K, M, G, T or P, which are powers of 1024: 64M,
 	1.5GiB. _KEY_ is *id*, *name*, *size*, *state*, or *none*, which is fastest because listing can
-	stop at the limit. The default is *name* with *--cluster*, *--prefix*, *--after* or *--delimiter*, and
-	otherwise *id*. Names are compared byte by byte.
+	stop at the limit. The default is *name*. With *--local* it is *id*, unless *--prefix*, *--after* or
+	*--delimiter* is given. Names are compared byte by byte.
 
 *stat* _ID_...
 	Show each object's name, state, sizes, options, number of views and owner pins, and the URL of its record in this
 	node's storage.
 
 *rm* _ID_...++
-*rm* *--prefix* _TEXT_ [*--force*]
+*rm* *--prefix* _TEXT_ [*--force*] [*--partial*]
 	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
 	Deleting an object that does not exist succeeds. The objects are deleted as one batch, so they share the
 	wait for other nodes. The name of a folder fails with advice if it ends in a slash, and otherwise gets a warning.
@@ -201,6 +204,9 @@ These options may come before or after the command.
 	*--prefix* deletes the objects of the whole cluster whose name begins with _TEXT_, page by page, and prints
 	how many it deleted, the missing and lost ones included. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
 	and needs *--force*.
+
+	If the cluster cannot name all objects, as while a node has not joined a new leader, objctl deletes those that are
+	known, says why others may stay, and fails. *--partial* makes that a warning.
 
 *pin* _ID_... *--owner* _NAME_
 	Keep objects in memory until *unpin* or *rm*, on behalf of an owner, which is a name of 1 to 31 bytes.
@@ -250,7 +256,7 @@ These options may come before or after the command.
 	URL by which this node reaches it, and the node that wrote it, which may be dead.
 
 *lookup* _ID_...
-	Print for each object whether it is present on any node, absent or unknown, and for a present one the bytes
+	Print for each object whether it is present on any node, absent, lost or unknown, and for a present one the bytes
 	of its data and the place of the nearest copy. No data moves. An object is unknown if the directory does
 	not answer within *--timeout* (default 10000), or if its only holder is silent. The exit status is 1 unless
 	all are present.
@@ -272,13 +278,12 @@ These options may come before or after the command.
 *push* _ID_... *--node* _NODE_
 	Make another node prefetch objects. _NODE_ is its number in *nodes*.
 
-*drain* [*--evict*|*--cancel*] [*--no-progress*]
+*drain* [*--cancel*] [*--no-progress*]
 	Hand all objects of this node to other nodes, spilled ones included, and return when the node can be
 	stopped without loss. From the start of the command the node refuses puts and takes no replicas; gets
 	still work. The drain waits for objects that clients have not sealed yet, and for a spill directory or
 	bucket that is away, and says so. Each object keeps its retention, and one that is in storage goes to a node
-	with storage. The other nodes drop only cache objects for room. With *--evict*, they also drop objects of their
-	own that are not kept.
+	with storage. The other nodes drop only cache objects for room. The option --evict is accepted and has no effect.
 
 	The command fails if the other nodes lack room or storage, if a record is damaged, or if another node has put
 	different bytes under an object's id. The message names the object. Nothing is lost, the other nodes release the
@@ -412,9 +417,9 @@ The text output is for people and may change. With *--json* each line of standar
 |  read-ranges
 :  id, file, offset, bytes; one line for each written range
 |  ls, stat
-:  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --long* also views,
+:  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --local --long* also views,
    owner_pins, creator_pid (0 unless creating); with *stat* also url (absent: not in storage);
-   with *ls --cluster* copies instead of generation; with *--lost* also last_node; one line an object
+   with *ls* without *--local*, copies instead of generation; of a lost object also last_node; one line an object
 |  contains
 :  id, present; one line an object
 |  wait
@@ -444,7 +449,7 @@ The text output is for people and may change. With *--json* each line of standar
 :  nothing; *rm --prefix* prints deleted
 
 *ls*, *stat* and *where* add these fields for an object that has them: owner (a user id), owner_name,
-name, retention ("keep" or "cache"), exclusive,
+name, retention ("keep" or "cache"),
 durable, replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
 invalid bytes, and name_hex has all its bytes; scope_hex works alike. *ls* also has the version of each sealed put.
 
@@ -553,7 +558,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, bypassed_tunnel, outdated_secrets, refused_connections, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, gap_count, gaps, losses
+*cluster*: node, address, bypassed_tunnel, outdated_secrets, refused_connections, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, withheld_examples, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, messages, hints, direct, payload, same_host, has_leader, admitted, leader, leader_trouble, leader_figures, etcd, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, gap_count, gaps, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	bypassed_tunnel names the interface of *listen* if it is a tunnel
 	that RDMA goes around. outdated_secrets lists the keys, of *secret_file* and *accepted_secret_file*, whose files no
@@ -567,7 +572,8 @@ add new ones.
 	directories has address, connected, asked (this node queries it) and trouble. tombstones is the
 	number of deletes that this node's journal keeps for its storage, or the leader for absent nodes.
 	withheld_objects, in memory or storage, may have been deleted
-	while this node was away; see _unconfirmed_objects_ in *objd.conf*(5). unconfirmed_dropped counts those that
+	while this node was away, or another put has taken their names; see _unconfirmed_objects_ in *objd.conf*(5).
+	withheld_examples has the names of up to three, or their ids. unconfirmed_dropped counts those that
 	it has dropped on that setting's order. reports_refused counts
 	reports that the directory rejected.
 
@@ -599,9 +605,6 @@ add new ones.
 	former is null while the node has no leader, the leader is still counting, or a member restarts. It also has
 	this node's totals of copies: taken_for_puts, taken_for_repairs, taken_for_drains, refused, and released
 	as surplus or after a move.
-
-	names_with_two_puts counts, up to 65,536, the ids of the cluster of which nodes read different puts, and
-	two_puts_examples names up to three.
 
 	pool has takes_guests, and guest_objects and guest_bytes: what full nodes have handed to this one and
 	is in its memory, except for guest_file_bytes, which have moved to a file. Its totals are given_objects, given_bytes, taken_objects, taken_bytes,
@@ -707,8 +710,8 @@ the directory does not answer.
 	the sizes are absent. If it is missing or lost, there are also state ("missing" or "lost"), last_node and note.
 
 *lookup*: id, present, place, data_bytes, metadata_bytes, version
-	present is null if it is unknown. place is "local memory", "local storage", "remote memory", "remote storage",
-	"shared storage", "nowhere", "creating" or "unknown". version is 0 unless the object is present. It has up
+	present is null if it is unknown or lost. place is "local memory", "local storage", "remote memory", "remote storage",
+	"shared storage", "nowhere", "creating", "lost" or "unknown". version is 0 unless the object is present. It has up
 	to 63 bits, which a JSON reader that uses floating point rounds.
 
 *ticket*: id, ticket
@@ -809,7 +812,7 @@ $ tar c data | objctl put - --metadata '{"kind":"tar"}'
 Store each file of a folder under its path, and join two files into one object:
 
 ```
-$ find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many - --keep
+$ find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many -
 $ echo name:model-8 header.bin weights.bin | objctl put-many -
 ```
 

@@ -16,8 +16,8 @@ A process uses *libobj*(3) to map the arena and reads objects in place. If the o
 copies nothing and sends no message to objd.
 
 objd allocates and populates the arena at start, so that the first put does not wait for the kernel to
-allocate memory. When the arena is full, objd evicts the least recently used objects. It spares objects that
-are viewed, pinned by an owner, or still being created, and never drops one that was put as kept. If these leave no room, a create waits until its
+allocate memory. When the arena is full, objd evicts the least recently used cache objects and readers' copies, and
+spills other objects if it has storage. It spares those that are viewed, pinned by an owner, or still being created. If no room is left, a create waits until its
 timeout and then fails with an error that names who holds the memory. *objctl*(1) *status* shows the same
 information.
 
@@ -149,7 +149,7 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 *3*
 	objd has shut down, and has given up on kept objects that it was to store or to hand on (stop_gives_up). Or it had
 	the only copies of kept objects that were put on other nodes (stop_loses_objects). The log names them, and in a cluster
-	*objctl ls --cluster --lost* lists them. systemd shows the unit as failed; *systemctl restart* starts it all the same.
+	*objctl ls --lost* lists them. systemd shows the unit as failed; *systemctl restart* starts it all the same.
 
 # LOG
 

@@ -184,8 +184,8 @@ Lists
 
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
 	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
-	of them knows all objects, and gets and plain puts work as long as one is running. Deletes, scopes and
-	exclusive puts need the leader: the first of the list, or with *etcd* any of them. Default: empty. This
+	of them knows all objects, and gets work as long as one is running. Puts, deletes and
+	scopes need the leader: the first of the list, or with *etcd* any of them. Default: empty. This
 	objd then runs the only directory, in a separate thread.
 
 *directory_listen* = _HOST_:_PORT_
@@ -234,6 +234,9 @@ Lists
 	memory too, and logs *unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and does not wait
 	for a leader. *drop* removes the objects that no other node has. A reload applies a change; set the key back
 	afterwards. Default: withhold.
+
+	A node also withholds an object whose name another put has taken while the node was away. *objctl doctor* on that node
+	names it. Start the node alone to read that value, or delete the name, which removes both puts.
 
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are
@@ -309,7 +312,7 @@ Lists
 *pool* = *on* | *give* | *off*
 	With *on*, a node that lacks room hands its least recently used objects to nodes with free memory or
 	with colder objects, and takes theirs. Cache objects move ahead of need and before they are spilled,
-	plain ones instead of being dropped, and kept ones only for a put or get that would fail. An object
+	and kept ones only for a put or get that would fail. An object
 	that has moved depends on its new node. Kept objects of other nodes leave a quarter of the arena to
 	this node's clients, and go to storage or a file when those need more. That is the fallback file, or else
 	one under _TMPDIR_ (see *objd*(8)), which holds only them, each rounded up to 4 KiB. It leaves 5% of its
@@ -319,7 +322,7 @@ Lists
 *stop_timeout_s* = _SECONDS_
 	How long a stopping node goes on without progress, up to a day. The time counts from the last bytes that another node or its
 	storage has taken, also amid a large object. It offers other nodes the objects in memory that
-	its storage will not keep: kept ones first, and then others while free memory lasts. For kept ones it waits
+	its storage will not keep: kept ones first, and then cache objects while free memory lasts. For kept ones it waits
 	for an absent leader or a silent node, but not for room. 0 hands nothing on, and *objrun* sets that. A drained node uses this
 	time, and at least 3 s, to erase what other nodes confirm. A reload applies a change. Default: 20.
 

@@ -18,7 +18,7 @@ objdir keeps its table in memory, about 100 bytes for each plain object, and mor
 the nodes report their copies again. Until they have, objdir answers "ask again" for an unknown object, never
 "not found".
 
-One directory, the leader, also decides about deletes, scopes, exclusive puts and losses. It keeps its decisions
+One directory, the leader, also decides about puts, deletes, scopes and losses. It keeps its decisions
 in *state_directory* or in etcd.
 
 With several directories, lookups survive the loss of any of them, because each node reports to all. With *etcd*,

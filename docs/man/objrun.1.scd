@@ -40,7 +40,7 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 	1 GiB for each of its ranks on the host. objd allocates the whole arena when it starts.
 
 *--spill* _FOLDER_
-	Write objects to disk when memory is full, instead of evicting them. Each host gets a new subfolder,
+	Write objects to disk when memory is full. Without it, puts into a full store fail. Each host gets a new subfolder,
 	which is removed when the job ends. May be repeated. For storage that outlasts the job, or a bucket, set
 	*spill_directory* instead. The daemon then keeps its state in the first local folder of that key, or else in the
 	first shared one. With only a bucket, set *state_directory* too.
