@@ -10,6 +10,7 @@
 namespace obj {
 namespace {
 
+constexpr uint8_t kCacheByte = 2;
 constexpr uint8_t kDurableExtension = 1 | kRequiredExtension;
 constexpr uint8_t kOwnerExtension = 2;
 constexpr uint8_t kReplacingExtension = 3;
@@ -96,8 +97,9 @@ void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (!attributes) return;
   OBJ_CHECK(attributes->is_valid());
   // One append for the fixed fields, because an empty writer would grow for each of them.
-  const uint8_t bytes[] = {static_cast<uint8_t>(attributes->retention), attributes->is_exclusive,
-                           attributes->replicas,
+  const uint8_t former = attributes->former_flags;
+  const uint8_t bytes[] = {attributes.is_cache() ? kCacheByte : static_cast<uint8_t>(former & 1),
+                           static_cast<uint8_t>(former >> 1), attributes->replicas,
                            static_cast<uint8_t>(extensions_bytes(*attributes))};
   std::array<std::byte, kAttributesFixedBytes> fixed{};
   std::memcpy(fixed.data(), bytes, sizeof bytes);
@@ -116,8 +118,10 @@ std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes,
   if (bytes.empty()) return AttributesRef::of_owner(owner);
   ByteReader in(bytes);
   Attributes attributes;
-  attributes.retention = in.choice(Retention::kCache);
-  attributes.is_exclusive = in.flag();
+  const uint8_t retention = in.u8();
+  if (retention > kCacheByte) return std::nullopt;
+  if (retention == kCacheByte) attributes.retention = Retention::kCache;
+  attributes.former_flags = static_cast<uint8_t>((retention & 1) | (in.flag() ? 2 : 0));
   attributes.replicas = in.u8();
   const size_t extension_bytes = in.u8();
   attributes.scope = in.u64();

@@ -20,9 +20,8 @@ namespace obj {
 
 // When objd may drop an object that nobody has deleted.
 enum class Retention : uint8_t {
-  kDefault,  // from a node without storage, never from storage
-  kKeep,     // never
-  kCache,    // from memory, and from storage when that is full
+  kKeep,   // never
+  kCache,  // from memory, and from storage when that is full
 };
 
 inline constexpr size_t kNameBytesMax = 1024;
@@ -60,8 +59,10 @@ class RareBytes {
 
 // Every named object pays for each byte here, on its node and in the directory.
 struct Attributes {
-  Retention retention = Retention::kDefault;
-  bool is_exclusive = false;
+  Retention retention = Retention::kKeep;
+  // What a record of release 0.5 or earlier has in two bytes that now mean nothing. Storage
+  // computes a record's size from its attributes, so they must encode as they were read.
+  uint8_t former_flags = 0;
   uint8_t replicas = 1;    // 1..kReplicasMax; more than 1 only with kKeep
   UserId owner = kNoUser;  // who made the put; its node says so, and not the client
   ScopeId scope = kNoScope;
@@ -100,9 +101,7 @@ class AttributesRef {
   explicit operator bool() const { return shared_ != nullptr; }
   const Attributes& operator*() const { return shared_ != nullptr ? shared_->value : defaults(); }
   const Attributes* operator->() const { return &**this; }
-  bool is_kept() const {
-    return shared_ != nullptr && shared_->value.retention == Retention::kKeep;
-  }
+  bool is_kept() const { return !is_cache(); }
   bool is_durable() const { return shared_ != nullptr && shared_->value.is_durable; }
   bool is_replacing() const { return shared_ != nullptr && shared_->value.is_replacing; }
   bool is_cache() const {
@@ -127,8 +126,11 @@ class AttributesRef {
 
 // The encoding, which sessions, the directory and storage share. It is part of the stored formats.
 //
-//   0 retention u8   1 exclusive u8   2 replicas u8   3 bytes of the extensions u8
+//   0 retention u8   1 unused u8      2 replicas u8   3 bytes of the extensions u8
 //   4 scope u64     12 TTL in ms u64  20 the extensions, then the name, to the end
+//
+// The retention is 0 for a kept object and 2 for a cache object. Older records may have 1 for a
+// kept one, and 1 in the unused byte.
 //
 // An extension is a tag u8, the length of its value u8, and the value. Tags ascend, apart from
 // their bit kRequiredExtension. A reader refuses attributes with an unknown tag that has this bit.

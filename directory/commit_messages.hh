@@ -84,12 +84,8 @@ struct Stage {
   ObjectId id{};
   PutSource source{};
   uint64_t number = 0;
-  bool may_drop = false;   // as in replication::Order
-  bool is_repair = false;  // of a put that another one hides, so no client waits
 
-  static auto fields(auto& m) {
-    return std::tie(m.id, m.source, m.number, m.may_drop, m.is_repair);
-  }
+  static auto fields(auto& m) { return std::tie(m.id, m.source, m.number); }
 };
 
 // To the writer: the put will never be committed under this version.
@@ -109,17 +105,10 @@ struct Refused {
 
 struct Publish {
   PutName put{};
-  bool is_repair = false;  // it replaces nothing
+  bool is_repair = false;  // it replaces nothing; only a stored commit of release 0.5 has that
 
   bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
   static auto fields(auto& m) { return std::tie(m.put, m.is_repair); }
-};
-
-// Ends a repair. A tombstone would also remove a copy that the node has got in the usual way since.
-struct Drop {
-  PutName put{};
-
-  static auto fields(auto& m) { return std::tie(m.put); }
 };
 
 // What the node has staged on earlier connections, and was not told to publish, is void.
@@ -127,45 +116,40 @@ struct Settled {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };
 
-using ToNode = std::variant<Stage, Refused, Publish, Settled, Drop>;
+using ToNode = std::variant<Stage, Refused, Publish, Settled>;
 
 }  // namespace obj::directory::commits
 
 namespace obj::directory::wire {
 
-// The message of Topic::kClaims, which decides exclusive and replacing puts.
+// The message of Topic::kClaims, which decides replacing puts.
 struct ClaimMessage {
   enum class Kind : uint8_t {
-    kClaim,     // node: may it seal the id? `number` is a cookie
-    kDone,      // node: `number` is the version that it sealed, or 0 if it gave up
-    kGranted,   // these answer a kClaim and echo its cookie
-    kTaken,     // `node` holds the object, or it does not have the version of the claim
-    kRetry,     // undecided; `node` is the reason, or 0 while the directory rebuilds
-    kNotOwner,  // only for a replace
-    kLast = kNotOwner,
+    kClaim,    // node: may it seal the id? `number` is a cookie
+    kDone,     // node: `number` is the version that it sealed, or 0 if it gave up
+    kGranted,  // these answer a kClaim and echo its cookie
+    kTaken,    // the object does not have the version of the claim
+    kRetry,    // undecided; `node` is the reason, or 0 while the directory rebuilds
+    kNotOwner,
+    kLost,  // the claim compares a version, and the object was lost with `node`
+    kLast = kLost,
   };
 
   Kind kind = Kind::kClaim;
   ObjectId id{};
   uint64_t number = 0;
   NodeId node = kNoNode;
-  bool is_replacing = false;  // kClaim
-  // With that, the version that the object must have, or 0 if there must be none. In kTaken, the
+  // In kClaim, the version that the object must have, or 0 if there must be none. In kTaken, the
   // one that it has.
-  //
-  // An exclusive put that would supersede a lost one has two steps. Its kGranted names the lost
-  // holder in `node`, and its kDone has the version 0. When the put has succeeded, a second kClaim
-  // has its version and that node, and each answer echoes the version.
   std::optional<Version> version{};
-  Access access{};                  // kClaim of a replace: its client's
+  Access access{};                  // kClaim: its client's
   UserId owner = kNoUser;           // kNotOwner
   bool is_replaced = false;         // kTaken: the object has replaced the version of the claim
-  bool shows_replace = false;       // after a comparison: the object is a replace that stands
-  std::vector<uint32_t> origins{};  // kGranted of a replace: those of the id's puts
+  std::vector<uint32_t> origins{};  // kGranted: those of the id's puts
 
   static auto fields(auto& m) {
-    return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner,
-                    m.is_replaced, m.shows_replace, m.origins);
+    return std::tie(m.kind, m.id, m.number, m.node, m.version, m.access, m.owner, m.is_replaced,
+                    m.origins);
   }
 };
 

@@ -34,16 +34,16 @@ inline constexpr size_t kListMax = 1024;
 struct Hello {
   uint64_t store = 0;  // the decision store of which it last was a member; 0: none
   bool has_records = false;
-  bool has_standby = false;   // it can look objects up without the leader
-  StoreMark mark{};           // the last one that it has heard
-  bool has_puts = false;      // that no leader has confirmed
+  bool has_standby = false;  // it can look objects up without the leader
+  StoreMark mark{};          // the last one that it has heard
+  bool has_storage = false;
   bool was_admitted = false;  // this process, by any leader
   // The incarnation of the first process whose kept objects this one has, or has handed on. A
   // crash begins a new life.
   uint64_t life = 0;
 
   static auto fields(auto& m) {
-    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_puts, m.was_admitted,
+    return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_storage, m.was_admitted,
                     m.life);
   }
 };
@@ -71,11 +71,6 @@ struct FlushWanted {
   static auto fields(auto& m) { return std::tie(m.reader, m.is_repeat); }
 };
 
-// A closed node has a put to answer.
-struct Open {
-  static auto fields(auto& /*m*/) { return std::tie(); }
-};
-
 struct Goodbye {
   bool is_leaving = false;  // for good
   bool has_lost = false;    // the last copies of kept objects end with it
@@ -90,6 +85,9 @@ struct Restarting {
 
   static auto fields(auto& m) { return std::tie(m.node); }
 };
+
+// In a Forget: the nodes of an earlier decision store that have not joined.
+inline constexpr NodeId kUnknownNodes = UINT32_MAX;
 
 struct Forget {
   uint64_t cookie = 0;
@@ -126,7 +124,7 @@ struct Inherited {
 };
 
 using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Goodbye, Forget, Confirm,
-                              Inherited, Restarting, Open>;
+                              Inherited, Restarting>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -158,13 +156,8 @@ struct Admitted {
 
 struct Flush {
   uint64_t round = 0;
-  bool closes = false;  // later rounds leave the node out, until it sends Open
 
-  static auto fields(auto& m) { return std::tie(m.round, m.closes); }
-};
-
-struct Opened {
-  static auto fields(auto& /*m*/) { return std::tie(); }
+  static auto fields(auto& m) { return std::tie(m.round); }
 };
 
 // Answers a Goodbye when the store has it.
@@ -207,7 +200,7 @@ struct Stored {
 };
 
 using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Left, Forgotten, Confirmed,
-                            More, Owed, Restarting, Stored, Opened>;
+                            More, Owed, Restarting, Stored>;
 
 }  // namespace membership
 }  // namespace obj::directory

@@ -90,7 +90,7 @@ struct Terms {
   bool must_store = false;
   bool must_keep = false;
   std::optional<Fingerprint> fingerprint{};  // any put of the id that matches it counts
-  // Its node stops without a drain, or it is a cache object. One that is not kept takes only free
+  // Its node stops without a drain, or it is a cache object. A cache object takes only free
   // memory.
   std::optional<Guest> guest{};
 
@@ -105,11 +105,10 @@ struct Terms {
 struct NodeState {
   std::string domain;  // empty: the node is a failure domain of its own
   bool is_draining = false;
-  uint64_t capacity_bytes = 0;   // of the largest possible object
-  uint64_t free_bytes = 0;       // of memory that is free or holds clean copies
-  uint64_t droppable_bytes = 0;  // of only copies that a put would drop
-  uint64_t storage_bytes = 0;    // that storage can take, also in place of cache records
-  uint64_t stamp_ns = 0;         // the node's monotonic clock
+  uint64_t capacity_bytes = 0;  // of the largest possible object
+  uint64_t free_bytes = 0;      // of memory that is free or holds clean copies
+  uint64_t storage_bytes = 0;   // that storage can take, also in place of cache records
+  uint64_t stamp_ns = 0;        // the node's monotonic clock
   bool has_storage = false;
   bool is_stopping = false;  // it drains too, and has a deadline
   // Of memory on a node with storage: cache objects without a record, and all that is being
@@ -118,8 +117,8 @@ struct NodeState {
 
   bool is_valid() const { return domain.size() <= kDomainBytesMax; }
   static auto fields(auto& m) {
-    return std::tie(m.domain, m.is_draining, m.capacity_bytes, m.free_bytes, m.droppable_bytes,
-                    m.storage_bytes, m.stamp_ns, m.has_storage, m.is_stopping, m.unstored_bytes);
+    return std::tie(m.domain, m.is_draining, m.capacity_bytes, m.free_bytes, m.storage_bytes,
+                    m.stamp_ns, m.has_storage, m.is_stopping, m.unstored_bytes);
   }
   friend bool operator==(const NodeState&, const NodeState&) = default;
 };
@@ -131,14 +130,13 @@ struct Request {
   uint32_t origin = 0;
   Purpose purpose = Purpose::kPut;
   bool is_withdrawn = false;
-  uint8_t replicas = 1;    // of this put, in case another one stands in for it
-  bool may_evict = false;  // a drain's heirs may drop objects that are not kept
+  uint8_t replicas = 1;  // of this put, in case another one stands in for it
   Terms terms{};
   bool is_for_any_node = false;  // the guest may also go to a node that takes no others
 
   bool is_valid() const { return replicas <= kReplicasMax; }
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn, m.replicas, m.may_evict, m.terms,
+    return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn, m.replicas, m.terms,
                     m.is_for_any_node);
   }
 };
@@ -188,7 +186,6 @@ struct Order {
   uint32_t origin = 0;
   uint64_t number = 0;
   Action action = Action::kCancel;
-  bool may_drop = false;  // the pull may drop only copies that are not kept, as a put would
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
   uint64_t bytes = 0;                            // that the new copy takes
@@ -196,8 +193,8 @@ struct Order {
   bool is_urgent = false;                        // the object is kept, and its node stops
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms, m.bytes,
-                    m.source, m.is_urgent);
+    return std::tie(m.id, m.origin, m.number, m.action, m.stamp_ns, m.terms, m.bytes, m.source,
+                    m.is_urgent);
   }
 };
 
@@ -230,13 +227,9 @@ struct Summary {
   uint64_t under_replicated = 0;  // objects, without puts in progress
   uint64_t repairs = 0;           // objects that are being repaired
   bool is_partial = false;        // more objects may lack replicas than were counted
-  uint64_t ids_with_two_puts = 0;
-  std::string two_puts_examples{};  // names, or else ids
-  bool is_gathering = false;        // the leader has just started, and members have yet to report
 
   static auto fields(auto& m) {
-    return std::tie(m.under_replicated, m.repairs, m.is_partial, m.ids_with_two_puts,
-                    m.two_puts_examples, m.is_gathering);
+    return std::tie(m.under_replicated, m.repairs, m.is_partial);
   }
   friend bool operator==(const Summary&, const Summary&) = default;
 };

@@ -29,13 +29,14 @@ enum class Topic : uint8_t {
   kMembers = 7,
   kRoom = 8,
   kCommits = 9,
+  kTurns = 10,
 };
-inline constexpr size_t kTopics = 10;
+inline constexpr size_t kTopics = 11;
 
 // Nodes and standbys ignore each other's messages of these topics.
 inline constexpr bool needs_leader(Topic topic) {
   return topic == Topic::kDeletes || topic == Topic::kScopes || topic == Topic::kClaims ||
-         topic == Topic::kMembers || topic == Topic::kCommits;
+         topic == Topic::kMembers || topic == Topic::kCommits || topic == Topic::kTurns;
 }
 
 // The greatest size of one message of a topic.
@@ -84,26 +85,19 @@ class TopicBatch {
 // The message of Topic::kRoom. A directory sends it to every node.
 struct RoomNotice {
   Pressure pressure = Pressure::kNone;
-  // Set while the table has enough cache objects. Only those go then, from the nodes whose coldest
-  // one has been unused for so long.
-  std::optional<uint64_t> cache_age_ns{};
-  uint32_t allowance = 0;  // with that and kFull: the puts that a node without any may still take
-  // The objects that each node with cold ones should drop.
-  uint32_t quota = 0;
-  uint64_t age_ns = 0;  // as cache_age_ns when that is not set, for all objects that may be dropped
+  uint64_t age_ns = 0;     // only objects go that have been unused for so long
+  uint32_t allowance = 0;  // with kFull: the puts that a node without cache objects may still take
+  uint32_t quota = 0;      // the objects that each node with cold ones should drop
 
-  static auto fields(auto& m) {
-    return std::tie(m.pressure, m.cache_age_ns, m.allowance, m.quota, m.age_ns);
-  }
+  static auto fields(auto& m) { return std::tie(m.pressure, m.age_ns, m.allowance, m.quota); }
 };
 
 // A node's answer to each notice: for how long the coldest objects that it may drop have been
 // unused.
 struct RoomAnswer {
-  uint64_t cache_age_ns = 0;
   uint64_t age_ns = 0;
 
-  static auto fields(auto& m) { return std::tie(m.cache_age_ns, m.age_ns); }
+  static auto fields(auto& m) { return std::tie(m.age_ns); }
 };
 
 }  // namespace obj::directory

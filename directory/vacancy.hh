@@ -17,10 +17,9 @@ inline constexpr uint64_t kPoolValueMax = uint64_t{1} << 60;
 
 // An object that looks for a host.
 struct Guest {
-  uint64_t bytes = 0;   // of memory
-  uint64_t age_ns = 0;  // since its last use
-  bool is_kept = false;
-  bool is_cache = false;
+  uint64_t bytes = 0;     // of memory
+  uint64_t age_ns = 0;    // since its last use
+  bool is_cache = false;  // else it is kept
   bool has_disk = false;  // it displaces nothing, for example because its node can spill it
   ScopeId scope = kNoScope;
   uint64_t quota_bytes = 0;  // of its scope, which the host may not know; 0: none
@@ -28,8 +27,7 @@ struct Guest {
 
   [[nodiscard]] bool is_valid() const { return std::max(bytes, age_ns) <= kPoolValueMax; }
   static auto fields(auto& m) {
-    return std::tie(m.bytes, m.age_ns, m.is_kept, m.is_cache, m.has_disk, m.scope, m.quota_bytes,
-                    m.giver);
+    return std::tie(m.bytes, m.age_ns, m.is_cache, m.has_disk, m.scope, m.quota_bytes, m.giver);
   }
 };
 
@@ -47,35 +45,28 @@ struct Vacancy {
   uint64_t free_bytes = 0;
   uint64_t kept_bytes = 0;  // that kept guests may take
   Victims clean{};          // cache objects, and copies of other nodes' objects
-  Victims plain{};
 
   [[nodiscard]] bool is_valid() const { return std::max(free_bytes, kept_bytes) <= kPoolValueMax; }
-  static auto fields(auto& m) { return std::tie(m.free_bytes, m.kept_bytes, m.clean, m.plain); }
+  static auto fields(auto& m) { return std::tie(m.free_bytes, m.kept_bytes, m.clean); }
 };
 
 // The vacancy after `elapsed_ns` in which the node has done nothing.
 [[nodiscard]] inline Vacancy aged(Vacancy vacancy, uint64_t elapsed_ns) {
-  for (Victims* const victims : {&vacancy.clean, &vacancy.plain}) {
-    if (victims->bytes > 0) victims->age_ns = std::min(victims->age_ns + elapsed_ns, kPoolValueMax);
-  }
+  Victims& clean = vacancy.clean;
+  if (clean.bytes > 0) clean.age_ns = std::min(clean.age_ns + elapsed_ns, kPoolValueMax);
   return vacancy;
 }
 
 // A guest that fits into either also fits into the result.
 [[nodiscard]] inline Vacancy best_of(const Vacancy& a, const Vacancy& b) {
-  const auto best = [](const Victims& x, const Victims& y) {
-    return Victims{std::max(x.bytes, y.bytes), std::max(x.age_ns, y.age_ns)};
-  };
-  return {std::max(a.free_bytes, b.free_bytes), std::max(a.kept_bytes, b.kept_bytes),
-          best(a.clean, b.clean), best(a.plain, b.plain)};
+  return {std::max(a.free_bytes, b.free_bytes),
+          std::max(a.kept_bytes, b.kept_bytes),
+          {std::max(a.clean.bytes, b.clean.bytes), std::max(a.clean.age_ns, b.clean.age_ns)}};
 }
 
-// The age of the coldest object that the guest could displace by its retention. 0: there is none.
+// The age of the coldest object that the guest could displace. 0: there is none.
 [[nodiscard]] inline uint64_t victim_age_ns(const Vacancy& vacancy, const Guest& guest) {
-  const uint64_t clean_bytes = vacancy.free_bytes + vacancy.clean.bytes;
-  const bool takes_plain = !guest.is_cache && guest.bytes <= clean_bytes + vacancy.plain.bytes;
-  return std::max(guest.bytes <= clean_bytes ? vacancy.clean.age_ns : 0,
-                  takes_plain ? vacancy.plain.age_ns : 0);
+  return guest.bytes <= vacancy.free_bytes + vacancy.clean.bytes ? vacancy.clean.age_ns : 0;
 }
 
 enum class Fit : uint8_t { kNone, kDisplacing, kFree };
@@ -83,11 +74,11 @@ enum class Fit : uint8_t { kNone, kDisplacing, kFree };
 [[nodiscard]] inline Fit fit_of(const Vacancy& vacancy, const Guest& guest) {
   // A victim must be older by this part, or equally busy nodes would trade objects for nothing.
   constexpr uint64_t kAgeMargin = 8;
-  if (guest.is_kept && guest.bytes > vacancy.kept_bytes) return Fit::kNone;
+  if (!guest.is_cache && guest.bytes > vacancy.kept_bytes) return Fit::kNone;
   if (guest.bytes <= vacancy.free_bytes) return Fit::kFree;
   if (guest.has_disk) return Fit::kNone;
   const bool is_warmer = guest.age_ns + guest.age_ns / kAgeMargin < victim_age_ns(vacancy, guest);
-  return guest.is_kept || is_warmer ? Fit::kDisplacing : Fit::kNone;
+  return !guest.is_cache || is_warmer ? Fit::kDisplacing : Fit::kNone;
 }
 
 }  // namespace obj::replication

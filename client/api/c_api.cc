@@ -59,19 +59,19 @@ int obj_put(obj_client* client, const obj_id* id, const void* data, uint64_t dat
       lacks_bytes(metadata, metadata_bytes)) {
     return null_argument("obj_put");
   }
-  return with(client, [&](Client& session) {
-    return obj::client::put(session, new_object(id, data, data_bytes, metadata, metadata_bytes),
-                            timeout_ms);
-  });
+  return with_defaults(client, new_object(id, data, data_bytes, metadata, metadata_bytes),
+                       [&](Client& session, const NewObject& object) {
+                         return obj::client::put(session, object, timeout_ms);
+                       });
 }
 
 int obj_create(obj_client* client, const obj_id* id, uint64_t data_bytes, uint64_t metadata_bytes,
                int32_t timeout_ms, obj_buffer* buffer) {
   if (any_null(client, id, buffer)) return null_argument("obj_create");
-  return with(client, [&](Client& session) {
-    return obj::client::create(
-        session, new_object(id, nullptr, data_bytes, nullptr, metadata_bytes), timeout_ms, *buffer);
-  });
+  return with_defaults(client, new_object(id, nullptr, data_bytes, nullptr, metadata_bytes),
+                       [&](Client& session, const NewObject& object) {
+                         return obj::client::create(session, object, timeout_ms, *buffer);
+                       });
 }
 
 int obj_put_with(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,

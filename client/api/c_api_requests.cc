@@ -18,20 +18,16 @@ int obj_put_async(obj_client* client, const obj_id* id, const void* data, uint64
       lacks_bytes(metadata, metadata_bytes)) {
     return null_argument("obj_put_async");
   }
-  return start(client, request, [&](Client& session) {
-    const auto object = new_object(id, data, data_bytes, metadata, metadata_bytes);
-    return start_put(session, object, timeout_ms);
-  });
+  return obj_put_with_async(client, id, data, data_bytes, metadata, metadata_bytes, timeout_ms,
+                            nullptr, request);
 }
 
 int obj_create_async(obj_client* client, const obj_id* id, uint64_t data_bytes,
                      uint64_t metadata_bytes, int32_t timeout_ms, obj_buffer* buffer,
                      obj_request** request) {
   if (any_null(client, id, buffer, request)) return null_argument("obj_create_async");
-  return start(client, request, [&](Client& session) {
-    const auto object = new_object(id, nullptr, data_bytes, nullptr, metadata_bytes);
-    return start_create(session, object, timeout_ms, *buffer);
-  });
+  return obj_create_with_async(client, id, data_bytes, metadata_bytes, timeout_ms, nullptr, buffer,
+                               request);
 }
 
 int obj_put_with_async(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,

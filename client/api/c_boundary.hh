@@ -117,6 +117,15 @@ int with_options(obj_client* client, NewObject object, const obj_id* id,
   });
 }
 
+// The same without options. Only a scope then needs any encoding.
+template <class Call>
+int with_defaults(obj_client* client, const NewObject& object, Call&& call) {
+  if (std::getenv("OBJD_SCOPE") == nullptr)
+    return with(client, [&](Client& session) -> int { return call(session, object); });
+  const auto id = std::bit_cast<obj_id>(object.id);
+  return with_options(client, object, &id, nullptr, call);
+}
+
 inline bool lacks_bytes(const void* bytes, uint64_t size_bytes) {
   return bytes == nullptr && size_bytes != 0;
 }

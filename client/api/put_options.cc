@@ -39,13 +39,14 @@ Status check_replace(const obj_put_options& options) {
 session::PutTerms terms_of_put(const obj_put_options& options) {
   using session::PutTerms;
   return {options.if_version,
-          ((options.flags & OBJ_PUT_VISIBLE) != 0 ? PutTerms::kVisible : 0) |
+          ((options.flags & OBJ_PUT_MISS_FAST) != 0 ? PutTerms::kMissFast : 0) |
               ((options.flags & OBJ_PUT_IF_VERSION) != 0 ? PutTerms::kIfVersion : 0)};
 }
 
 Status check_lifetime(const obj_put_options& options) {
   constexpr uint32_t kKnownFlags = OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE |
-                                   OBJ_PUT_DURABLE | kReplacingFlags | OBJ_PUT_VISIBLE;
+                                   OBJ_PUT_DURABLE | kReplacingFlags | OBJ_PUT_VISIBLE |
+                                   OBJ_PUT_MISS_FAST;
   if ((options.flags & ~kKnownFlags) != 0) {
     return fail(OBJ_EINVAL, "put options: unknown flags 0x%x", options.flags & ~kKnownFlags);
   }
@@ -109,11 +110,7 @@ AttributesRef attributes_of_put(const obj_put_options& options, std::string_view
   Attributes attributes;
   attributes.replicas = static_cast<uint8_t>(std::max(options.replicas, 1u));
   attributes.is_durable = (options.flags & OBJ_PUT_DURABLE) != 0;
-  if ((options.flags & OBJ_PUT_KEEP) != 0 || options.replicas > 1 || attributes.is_durable) {
-    attributes.retention = Retention::kKeep;
-  }
   if ((options.flags & OBJ_PUT_CACHE) != 0) attributes.retention = Retention::kCache;
-  attributes.is_exclusive = (options.flags & OBJ_PUT_EXCLUSIVE) != 0;
   attributes.is_replacing = (options.flags & kReplacingFlags) != 0;
   attributes.scope = scope.empty() ? kNoScope : scope_id_of(scope);
   attributes.ttl_ms = options.ttl_ms;

@@ -51,7 +51,8 @@ const char* mend_of_no_memory(const session::Completion& answer, uint64_t bytes)
   if (answer.state == session::kFullMemoryLimit) return "delete objects, or raise memory_limit";
   const bool is_split = bytes > answer.offset && bytes <= answer.data_bytes;
   return is_split ? "release those views or seal those objects, so that objd can move them"
-                  : "release views, delete objects, or give objd more room";
+                  : "release views, delete objects, put those that may be dropped as cache objects "
+                    "(--cache), or give objd a spill_directory or more memory";
 }
 
 Status report_no_memory(const Operation& operation, const char* id, const char* detail) {
@@ -88,7 +89,8 @@ Status report_not_owner(const Order& order, const char* id) {
 
 // Whether the daemon's message alone says why a put failed: its scope, or another node.
 bool is_explained_by_detail(const Order& order, Status status) {
-  return order.has_options &&
+  using enum Order::Kind;
+  return (order.kind == kPut || order.kind == kCreate || order.kind == kSeal) &&
          (status == OBJ_ENOTFOUND || status == OBJ_ETIMEOUT || status == OBJ_EEXISTS ||
           status == OBJ_ELIMIT || status == OBJ_ENOTOWNER ||
           (order.kind == Order::Kind::kSeal && status == OBJ_ENOMEM));
@@ -103,6 +105,9 @@ Status explain(const Operation& operation, Status status) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }
   if (order.kind == Order::Kind::kForget && detail != nullptr) return fail(status, "%s", detail);
+  // A buffer without options does not remember its id.
+  if (detail != nullptr && order.kind == Order::Kind::kSeal && !order.has_options)
+    return fail(status, "the object was not sealed: %s", detail);
   if (detail != nullptr && is_explained_by_detail(order, status)) {
     return fail(status, "object %s: %s", id, detail);
   }
@@ -125,7 +130,7 @@ Status explain(const Operation& operation, Status status) {
                   detail != nullptr ? detail : "its last copy is gone");
     case OBJ_EEXISTS:
       return fail(status,
-                  "object %s exists, sealed or being created: objects are written once; delete it "
+                  "object %s exists: objects are written once; delete it "
                   "first, replace it, or use another id",
                   id);
     case OBJ_ETOOLARGE: return report_too_large(order, id, detail);

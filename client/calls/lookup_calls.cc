@@ -12,16 +12,16 @@
 namespace obj::client {
 namespace {
 
-static_assert(static_cast<uint32_t>(session::Place::kSharedStorage) == OBJ_PLACE_SHARED_STORAGE);
+static_assert(static_cast<uint32_t>(session::Place::kLost) == OBJ_PLACE_LOST);
 
 obj_presence presence_from(const session::Presence& found) {
   using session::Place;
+  if (found.place == Place::kLost) return {OBJ_ELOST, OBJ_PLACE_LOST, 0, 0};
   if (found.place == Place::kUnknown || found.place > Place::kSharedStorage) {
     return {OBJ_ETIMEOUT, OBJ_PLACE_UNKNOWN, 0, 0};
   }
-  const bool exists = found.place != Place::kNowhere && found.place != Place::kCreating;
-  return {exists ? OBJ_OK : OBJ_ENOTFOUND, static_cast<uint32_t>(found.place), found.data_bytes,
-          found.metadata_bytes};
+  return {found.exists() ? OBJ_OK : OBJ_ENOTFOUND, static_cast<uint32_t>(found.place),
+          found.data_bytes, found.metadata_bytes};
 }
 
 }  // namespace
@@ -120,7 +120,8 @@ Status LookupBatch::finish() {
   note_local_hits();
   if (holders_.empty() && client_.liveness().is_own()) {  // a direct read counts its ranges
     TouchLog& log = client_.reader().touches();
-    for (const obj_presence& each : found_) log.count_lookup(session::Place{each.place});
+    for (const obj_presence& each : found_)
+      log.count_lookup(each.status == OBJ_ELOST ? session::Place::kNowhere : session::Place{each.place});
   }
   if (answered_ < misses_.size()) {
     for (obj_presence& each : found_) {
@@ -132,7 +133,14 @@ Status LookupBatch::finish() {
     return fail(stop_cause(), "obj_lookup: %s", text_of_stop(stop_cause()));
   }
   const auto unknown = std::ranges::count(found_, int32_t{OBJ_ETIMEOUT}, &obj_presence::status);
-  if (unknown == 0) return OBJ_OK;
+  if (unknown == 0) {
+    const auto lost = std::ranges::count(found_, int32_t{OBJ_ELOST}, &obj_presence::status);
+    if (lost == 0) return OBJ_OK;
+    return fail(OBJ_ELOST,
+                "obj_lookup: %zu of %zu objects are lost with the nodes that had them: put them "
+                "again or delete them, and use replicas to outlive a node",
+                static_cast<size_t>(lost), found_.size());
+  }
   if (silent_node_ != 0) {
     return fail(
         OBJ_ETIMEOUT,

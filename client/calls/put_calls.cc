@@ -69,14 +69,15 @@ OrStatus<Order> buffer_order(Client& client, Order::Kind kind, const obj_buffer&
   Order order{kind};
   order.slot = slot_plus_1 - 1;
   order.generation = buffer.private_[0];
+  constexpr int32_t kSealMs = 30'000;  // it outlasts the loss of a node
+  int32_t timeout_ms = kSealMs;
   if (const auto terms = client.seal_terms().find(order.slot)) {
     order.id = terms->id;
     order.terms = terms->put;
     order.has_options = true;
-    if (kind == Order::Kind::kSeal) {
-      order.deadline_ns = deadline_of_call(terms->timeout_ms);
-    }
+    timeout_ms = terms->timeout_ms;
   }
+  if (kind == Order::Kind::kSeal) order.deadline_ns = deadline_of_call(timeout_ms);
   return order;
 }
 

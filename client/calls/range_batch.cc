@@ -248,7 +248,7 @@ void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
     return conclude(entry, status_of(verdict, is_final), is_final);
   }
   const bool was_kept = verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
-  const int status = was_kept && (flags_ & OBJ_RANGE_TELL_LOSS) != 0 ? OBJ_ELOST : OBJ_ENOTFOUND;
+  const int status = was_kept && (flags_ & OBJ_RANGE_MISS_FAST) == 0 ? OBJ_ELOST : OBJ_ENOTFOUND;
   // This covers all ranges of the id, so that a caller that repeats only the missing ones does not
   // mix two puts.
   for (Entry& each : entries_of(object)) {

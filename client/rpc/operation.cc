@@ -66,11 +66,11 @@ uint64_t sooner_end(const Order& order, uint64_t now_ns) {
   return std::min(order.deadline_ns, now_ns + order.turn_ns);
 }
 
-bool can_be_kept_waiting(RequestOp op, const Order& order) {
-  if (op == RequestOp::kPutInline || op == RequestOp::kSeal) return order.has_options;
-  return op == RequestOp::kCreate || op == RequestOp::kGet || op == RequestOp::kWait ||
-         op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin ||
-         op == RequestOp::kReadRanges || op == RequestOp::kLookup;
+bool can_be_kept_waiting(RequestOp op) {
+  return op == RequestOp::kPutInline || op == RequestOp::kSeal || op == RequestOp::kCreate ||
+         op == RequestOp::kGet || op == RequestOp::kWait || op == RequestOp::kRestore ||
+         op == RequestOp::kCallWait || op == RequestOp::kPin || op == RequestOp::kReadRanges ||
+         op == RequestOp::kLookup;
 }
 
 bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
@@ -151,14 +151,14 @@ Request Operation::request(uint64_t now_ns) const {
       request.create.staging_block = posted_ == RequestOp::kPutInline ? staging_block_ : 0;
       request.create.attributes_bytes = order_.attributes_bytes;
       request.create.scope_bytes = order_.scope_bytes;
-      if (posted_ == RequestOp::kPutInline) request.put.terms = order_.terms;
+      request.put.terms = order_.terms;
       break;
     case RequestOp::kSeal:
     case RequestOp::kAbort: {
       const bool is_own = order_.kind == Order::Kind::kPut || order_.kind == Order::Kind::kCreate;
       request.object.slot = is_own ? answer_.slot : order_.slot;
       request.object.generation = is_own ? answer_.generation : order_.generation;
-      request.object.timeout_ms = order_.has_options ? remaining_ms(order_.deadline_ns, now_ns) : 0;
+      request.object.timeout_ms = remaining_ms(order_.deadline_ns, now_ns);
       if (posted_ == RequestOp::kSeal) request.put.terms = order_.terms;
       break;
     }
@@ -329,7 +329,7 @@ bool Operation::cancel() {
   OBJ_CHECK(state_ != State::kIdle);
   if (is_cancelled_ || state_ == State::kDone) return false;
   is_cancelled_ = true;
-  return state_ == State::kPosted && can_be_kept_waiting(posted_, order_);
+  return state_ == State::kPosted && can_be_kept_waiting(posted_);
 }
 
 bool Operation::abandon() {

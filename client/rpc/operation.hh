@@ -90,7 +90,7 @@ struct Order {
   uint16_t attributes_bytes = 0;
   uint16_t scope_bytes = 0;
   session::PutTerms terms{};  // kPut, kCreate, kSeal
-  bool has_options = false;   // kPut, kCreate, kSeal: the daemon may answer late
+  bool has_options = false;   // kPut, kCreate, kSeal: the client notes the seal's terms
   int32_t timeout_ms = 0;     // kCreate: for its seal; kGet: as the caller gave it
   uint32_t slot = 0;          // kSeal, kAbort
   uint64_t generation = 0;

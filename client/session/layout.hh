@@ -94,11 +94,14 @@ enum class Place : uint32_t {
   kRemoteMemory,
   kRemoteStorage,
   kSharedStorage,
+  kLost,
 };
 
-// What a kLookup found for one id. With Place::kUnknown, metadata_bytes is the node that has the
-// object and is silent, or 0.
+// What a kLookup found for one id. With Place::kUnknown or kLost, metadata_bytes is the node that
+// had the object and is silent, or 0.
 struct Presence {
+  [[nodiscard]] bool exists() const { return place > Place::kCreating && place < Place::kLost; }
+
   uint64_t data_bytes = 0;        // 0
   uint32_t metadata_bytes = 0;    // 8
   Place place = Place::kUnknown;  // 12
@@ -125,10 +128,10 @@ static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes
 
 // What a put asks of its seal. Unlike its attributes, the object does not keep it.
 struct PutTerms {
-  static constexpr uint64_t kVisible = 1;    // it is answered when a lookup on any node finds it
+  static constexpr uint64_t kMissFast = 1;   // it waits for no leader and no failed node
   static constexpr uint64_t kIfVersion = 2;  // of a replacing put
 
-  [[nodiscard]] bool is_visible() const { return (flags & kVisible) != 0; }
+  [[nodiscard]] bool misses_fast() const { return (flags & kMissFast) != 0; }
   // The version that the object must have; 0: there must be none.
   [[nodiscard]] std::optional<uint64_t> condition() const {
     return (flags & kIfVersion) != 0 ? std::optional(if_version) : std::nullopt;
@@ -151,7 +154,7 @@ struct Request {
   struct Object {
     uint64_t generation;  // 24
     uint32_t slot;        // 32
-    int32_t timeout_ms;   // 36: kSeal: for other nodes, if the options need them
+    int32_t timeout_ms;   // 36: kSeal: for the leader and other nodes
   };
   struct Put {
     uint8_t create_or_object[24];  // 24

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "directory/wire/bundle.hh"
 
 namespace obj::directory {
 namespace {
@@ -50,6 +51,8 @@ void DirectoryClient::review() {
   }
   pick_replica();
   expire();
+  if (!after_reports_.empty() && after_reports_.front().topic == Topic::kTurns)
+    bundle_until_flush();
   for (const auto& replica : replicas_) {
     if (replica->link().ready() && may_report(*replica))
       replica->send_reports(may_take_stock(*replica));
@@ -57,7 +60,6 @@ void DirectoryClient::review() {
   holds_leaving_ = false;
   send_subscriptions();
   send_waiting();
-  if (!confirming_.empty()) confirm_reports();
   send_questions();
   pick_replica();  // a full transport costs the connection
   review_ns_ = next_review_ns();
@@ -169,7 +171,6 @@ void DirectoryClient::pick_replica() {
     stop_asking();
   }
   asked_ = best;
-  for (Confirming& each : confirming_) each.reported = asked_->reported();
   holds_reports_ = has_leader() && listeners_.at(static_cast<size_t>(Topic::kMembers)) != nullptr;
   subscriptions_.tell_all_again();
   tell_listeners(&TopicListener::on_directory_queried, *asked_);
@@ -179,9 +180,8 @@ void DirectoryClient::pick_replica() {
 // What was in flight may or may not have arrived; all of it can be said twice.
 void DirectoryClient::stop_asking() {
   asked_ = nullptr;
-  holds_reports_ = false;
+  holds_reports_ = awaits_leader_ = false;
   after_reports_.clear();
-  followed_.clear();
   lookups_.requeue();
   batches_.requeue();
   node_queries_.requeue();
@@ -230,8 +230,14 @@ bool DirectoryClient::send_to_queried(Topic topic, std::span<const std::byte> me
 
 void DirectoryClient::send_after_reports(Topic topic, std::span<const std::byte> message) {
   if (!has_leader()) return;
-  after_reports_.push_back({topic, {message.begin(), message.end()}, asked_->reported()});
+  send_with_reports(topic, message);
   hurry_reports();
+}
+
+void DirectoryClient::send_with_reports(Topic topic, std::span<const std::byte> message) {
+  if (!has_leader()) return;
+  after_reports_.push_back({topic, {message.begin(), message.end()}, asked_->reported()});
+  if (asked_->has_sent(asked_->reported())) wake();
 }
 
 void DirectoryClient::bundle_until_flush() {
@@ -246,29 +252,6 @@ void DirectoryClient::send_waiting() {
          asked_->has_sent(after_reports_.front().reported)) {
     send_to_leader(after_reports_.front().topic, after_reports_.front().message);
     after_reports_.pop_front();
-  }
-}
-
-void DirectoryClient::when_reported(std::function<void()> done) {
-  confirming_.push_back({asked_ != nullptr ? asked_->reported() : 0, std::move(done)});
-  hurry_reports();
-}
-
-void DirectoryClient::confirm_puts() {
-  Version last = 0;
-  while (!followed_.empty() && asked_->has_acknowledged(followed_.front().reported)) {
-    last = std::max(last, followed_.front().put);
-    followed_.pop_front();
-  }
-  if (last != 0 && put_observer_) put_observer_(last);
-}
-
-void DirectoryClient::confirm_reports() {
-  while (!confirming_.empty() && has_leader() && !holds_reports_ &&
-         asked_->has_acknowledged(confirming_.front().reported)) {
-    news_.emplace_back(
-        [done = std::move(confirming_.front().done)](DirectoryClientOwner&) { done(); });
-    confirming_.pop_front();
   }
 }
 
@@ -496,7 +479,7 @@ void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
 }
 
 bool DirectoryClient::answer_due() const {
-  return subscription_in_flight_ || lookups_.batches_in_flight() > 0 ||
+  return awaits_leader_ || subscription_in_flight_ || lookups_.batches_in_flight() > 0 ||
          node_queries_.batches_in_flight() > 0 || node_lists_.batches_in_flight() > 0 ||
          batches_.has_sent();
 }
@@ -599,20 +582,28 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
   Replica* const from = find(peer);
   if (from == nullptr) return;
   from->link().on_heard(now_ns_);
+  const auto bundled = wire::unbundle(bytes);
+  bool is_routine = !bundled.empty() || receive(*from, bytes);
+  for (const auto each : bundled)
+    is_routine = from->link().is(peer) && receive(*from, each) && is_routine;
+  if (is_routine) return;
+  review();
+  tell_owner();
+}
+
+// True: the message needs no review().
+bool DirectoryClient::receive(Replica& from, std::span<const std::byte> bytes) {
   const auto message = wire::decode(bytes);
   if (message && options_.link.clock != nullptr)
     options_.link.clock->observe(wire::clock_of(bytes));
   if (!message) {
-    from->link().fail(message.error());
-  } else if (!std::visit([&](const auto& decoded) { return take(*from, decoded); }, *message)) {
-    from->link().fail({ErrorCode::kInvalid, 0, "directory: an answer to nothing"});
+    from.link().fail(message.error());
+  } else if (!std::visit([&](const auto& decoded) { return take(from, decoded); }, *message)) {
+    from.link().fail({ErrorCode::kInvalid, 0, "directory: an answer to nothing"});
   }
-  const bool is_routine = message && from->link().ready() &&
-                          (std::holds_alternative<wire::Subscribed>(*message) ||
-                           std::holds_alternative<wire::Changes>(*message));
-  if (is_routine) return;
-  review();
-  tell_owner();
+  return message && from.link().ready() &&
+         (std::holds_alternative<wire::Subscribed>(*message) ||
+          std::holds_alternative<wire::Changes>(*message));
 }
 
 bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
@@ -624,7 +615,7 @@ bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
     if (&from == replicas_.back().get() && replicas_.size() > 1 && !from.is_elected() &&
         !std::exchange(has_warned_of_etcd_, true)) {
       log::warn("directories_without_etcd",
-                {{"note", "deletes, scopes, replicas and exclusive puts need the first directory"},
+                {{"note", "puts, deletes and scopes need the first directory"},
                  {"mend", "set `etcd` on the directories, so that another one can take over"}});
     }
     tell_listeners(&TopicListener::on_directory_connected, from);
@@ -638,11 +629,6 @@ bool DirectoryClient::take(Replica& from, const wire::Reported& message) {
   if (&from == asked_ && has_leader()) owner_.on_acknowledged(from.batch_of(message));
   if (!from.take(message)) return false;
   if (&from != asked_) return true;  // those that are not asked need not tell of it, too
-  confirm_puts();
-  for (size_t i = 0; i < message.conflicts.size(); i++) {
-    const ObjectId id = message.conflicts[i];
-    news_.push_back([id](DirectoryClientOwner& owner) { owner.on_conflict(id); });
-  }
   if (message.refused > 0 && reports_refused_ == 0) {
     log::warn("directory_refused_reports", {{"count", message.refused}});
   }

@@ -163,17 +163,6 @@ class DirectoryClient : public MessageHandler {
   bool riders_leave() const { return has_riders_ && is_about_to_send(); }
   // The reports that wait go with the next flush().
   void hurry_reports();
-  // Calls `done` when a leader has applied all reports so far, and never from inside this call.
-  void when_reported(std::function<void()> done);
-  // Calls the observer with `put`, or a later one, when the present leader has applied all reports
-  // so far. It does not hurry them, and does nothing without a leader.
-  void follow_put(Version put) {
-    if (has_leader()) followed_.push_back({asked_->reported(), put});
-  }
-  // The observer must not call this class.
-  void set_put_observer(std::function<void(Version)> observer) {
-    put_observer_ = std::move(observer);
-  }
   // The report of a put waits for further puts, until next_step_ns().
   bool holds_put() const { return report_timer_.has(kPutDelay); }
   void set_load(const NodeLoad& load) { load_ = load; }
@@ -241,13 +230,12 @@ class DirectoryClient : public MessageHandler {
   }
   // The same, behind the reports and subscriptions so far. It is lost with the connection.
   void send_after_reports(Topic topic, std::span<const std::byte> message);
+  // The same without hurrying them. It shares their message.
+  void send_with_reports(Topic topic, std::span<const std::byte> message);
   // All that goes to the leader until the end of the next flush() travels as one message.
   void bundle_until_flush();
-  // Ends the leader's connection, and dials again. REQUIRES: has_leader().
-  void hang_up_on_leader(const Error& why) {
-    asked_->link().fail(why);
-    wake();
-  }
+  // While it is set, a leader that stays silent is given up, as for a lookup.
+  void set_awaits_leader(bool awaits) { awaits_leader_ = awaits; }
   // With a listener for Topic::kMembers, a new leader gets no reports before this call.
   void report_to_leader() {
     holds_reports_ = false;
@@ -319,8 +307,6 @@ class DirectoryClient : public MessageHandler {
 
   void send_due();
   void send_waiting();
-  void confirm_puts();
-  void confirm_reports();
   void send_subscriptions();
   void send_questions();
   template <class Questions, class Encode>
@@ -339,6 +325,7 @@ class DirectoryClient : public MessageHandler {
   void expire();
   void tell_owner();
 
+  bool receive(Replica& from, std::span<const std::byte> bytes);
   // Each returns false if the message cannot be: a broken directory.
   bool take(Replica& from, const wire::Registered& message);
   bool take(Replica& from, const wire::Reported& message);
@@ -383,6 +370,7 @@ class DirectoryClient : public MessageHandler {
   bool is_inventory_held_ = false;
   bool holds_reports_ = false;  // from the leader that is asked
   SeenStoreState seen_;
+  bool awaits_leader_ = false;
   bool has_warned_of_etcd_ = false;
   std::set<NodeId> absent_;
   struct Waiting {
@@ -391,17 +379,6 @@ class DirectoryClient : public MessageHandler {
     uint64_t reported;  // that must have gone before it
   };
   std::deque<Waiting> after_reports_;
-  struct Confirming {
-    uint64_t reported;  // as the queried directory counts them
-    std::function<void()> done;
-  };
-  std::deque<Confirming> confirming_;
-  struct Followed {
-    uint64_t reported;
-    Version put;
-  };
-  std::deque<Followed> followed_;
-  std::function<void(Version)> put_observer_;
   SendTimer report_timer_;
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream

@@ -31,8 +31,6 @@ class DirectoryClientOwner {
 
   // Keep this generation as a primary, if it is still there, and report() it as one.
   virtual void on_promote_order(const PromoteOrder& order) = 0;
-  // We hold `id`, but another node's put of the same id is what others see.
-  virtual void on_conflict(const ObjectId& id) = 0;
 
   // The next three must not call the client.
   // The leader has applied these reports. It shows their copies, except for those that on_hidden()

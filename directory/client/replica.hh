@@ -97,9 +97,6 @@ class Replica {
   // Counts the reports so far, for has_sent().
   uint64_t reported() const { return reports_.put_so_far(); }
   bool has_sent(uint64_t reported) const { return reports_.taken() >= reported; }
-  bool has_acknowledged(uint64_t reported) const {
-    return inventory_ == Inventory::kNone && has_sent(reported + reports_.in_flight().size());
-  }
 
   // The batch that this message acknowledges. Call it before take().
   std::span<const CopyReport> batch_of(const wire::Reported& message) const {

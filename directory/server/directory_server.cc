@@ -16,6 +16,8 @@
 #include "directory/server/writes/claim_service.hh"
 #include "directory/server/writes/commit_service.hh"
 #include "directory/server/writes/delete_coordinator.hh"
+#include "directory/server/writes/rival_puts.hh"
+#include "directory/server/writes/turn_service.hh"
 #include "directory/wire/bundle.hh"
 
 namespace obj::directory {
@@ -89,16 +91,19 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   rivals_ = std::make_unique<RivalPuts>(state_, *deletes_);
   auto& claims =
       add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_, *commits_);
+  add_service<TurnService>(Topic::kTurns,
+                           TurnService::Parts{losses_->missing(), members, *deletes_, claims});
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   replicas_ = &replicas;
   auto& staging = add_service<CommitService>(
-      Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_, *rivals_});
+      Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_});
   deletes_->set_hooks(
       {.holds_up =
            [this, &claims](const ObjectId& id, bool is_delete) {
-             return commits_->is_publishing(id) || (is_delete && claims.awaits_conditional_put(id));
+             return state_.holdings().turns().find(id) != nullptr || commits_->is_publishing(id) ||
+                    (is_delete && claims.awaits_conditional_put(id));
            },
        .on_decided = std::bind_front(&CommitService::on_removal, &staging),
        .fetchers = std::bind_front(&replication::Reconciler::ordered, &replicas.reconciler())});
@@ -137,6 +142,8 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   uint32_t work = go_on();
   is_stepping_ = false;
   work += state_.step(kSlice);
+  send_held();
+  rivals_->step();
   each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
   if (state_.decisions().has_changes()) state_.history().add_mark(state_.clock());
   if (state_.decisions().commit()) work++;
@@ -176,6 +183,8 @@ uint64_t DirectoryServer::next_step_ns() const {
     return stepped_ns_;
   uint64_t next_ns = stepped_ns_ + to_ns(options_.lease_ms) / 4;
   next_ns = std::min(next_ns, state_.decisions().next_deadline_ns());
+  if (!held_lookups_.empty()) next_ns = std::min(next_ns, held_lookups_.front().until_ns);
+  if (!with_held_.empty()) next_ns = std::min(next_ns, with_held_.front().second);
   for (const auto& service : services_) {
     if (service) next_ns = std::min(next_ns, service->next_deadline_ns());
   }
@@ -186,6 +195,7 @@ void DirectoryServer::on_peer_up(PeerId peer, bool) {
   Peer& added = peers_[peer];
   added.id = peer;
   added.news = wire::MessageWriter(&state_.clock());
+  added.held = wire::MessageWriter(&state_.clock());
 }
 
 void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) {
@@ -435,14 +445,56 @@ bool DirectoryServer::take(Peer& peer, const wire::InventoryEnd& message) {
 
 bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
   const auto ids = copy_ids(message.ids);
+  OpenLookup lookup{peer.id, message.cookie, message.is_brief,
+                    state_.holdings().turns().last_batch(),
+                    held_lookups_.size() < kHeldLookupsMax ? stepped_ns_ + kHeldLookupNs : 0};
+  if (answer_lookup(peer, lookup, ids)) return true;
+  lookup.ids = ids_;
+  held_lookups_.push_back(std::move(lookup));
+  return true;
+}
+
+// The put of that turn may have returned before the lookup began. That of a later one has not.
+bool DirectoryServer::awaits_turn(const OpenLookup& lookup, const ObjectId& id) const {
+  const Turns::Turn* const turn = state_.holdings().turns().find(id);
+  return turn != nullptr && turn->batch <= lookup.turns;
+}
+
+// It runs before the next turns are granted.
+void DirectoryServer::send_held() {
+  std::erase_if(held_lookups_, [this](const OpenLookup& lookup) {
+    Peer* const peer = find(lookup.peer);
+    if (peer == nullptr) return true;
+    const bool is_awaiting = std::ranges::any_of(
+        lookup.ids, std::bind_front(&DirectoryServer::awaits_turn, this, std::cref(lookup)));
+    return (!is_awaiting || stepped_ns_ >= lookup.until_ns) &&
+           answer_lookup(*peer, lookup, lookup.ids);
+  });
+  for (; !with_held_.empty(); with_held_.pop_front()) {
+    const auto [id, until_ns] = with_held_.front();
+    Peer* const peer = find(id);
+    if (peer == nullptr || peer->held_until_ns != until_ns) continue;
+    if (stepped_ns_ < until_ns) break;
+    send_bundle(*peer);
+  }
+}
+
+// False: it must wait for a turn.
+bool DirectoryServer::answer_lookup(Peer& peer, const OpenLookup& lookup,
+                                    std::span<const ObjectId> ids) {
   state_.lookup(ids, answers_);
+  for (size_t i = 0; i < ids.size() && state_.holdings().turns().size() > 0; i++) {
+    if (answers_[i].status == LookupStatus::kFound || !awaits_turn(lookup, ids[i])) continue;
+    if (stepped_ns_ < lookup.until_ns) return false;
+    answers_[i].status = LookupStatus::kRetry;
+  }
   losses_->mark_losses(ids, answers_);
-  if (message.is_brief) {
-    reply(peer, wire::encode_records<Answer>(writer_, wire::Type::kBriefLocated, message.cookie,
+  if (lookup.is_brief) {
+    reply(peer, wire::encode_records<Answer>(writer_, wire::Type::kBriefLocated, lookup.cookie,
                                              std::span(answers_).first(ids.size())));
     return true;
   }
-  writer_.begin(wire::Type::kLocated, message.cookie);
+  writer_.begin(wire::Type::kLocated, lookup.cookie);
   for (size_t i = 0; i < ids.size(); i++) {
     // Long names may not all fit. The node asks again for the rest.
     const size_t needed_bytes = wire::wire_bytes(answers_[i]) +
@@ -524,8 +576,12 @@ bool DirectoryServer::take(Peer& peer, const Other&) {
 void DirectoryServer::acknowledge(Peer& peer, uint64_t sequence, const ReportOutcome& outcome) {
   writer_.begin(wire::Type::kReported, sequence);
   writer_.add_body(wire::ReportedBody{outcome.refused, 0});
-  for (const ObjectId& id : outcome.conflicts) writer_.add(id);
-  reply(peer, writer_.finish());
+  if (!state_.holdings().turns().has_any_of(peer.node)) return reply(peer, writer_.finish());
+  flush(peer);
+  send_bundle(peer);
+  wire::add_to_bundle(peer.held, writer_.finish());
+  peer.held_until_ns = stepped_ns_ + kHeldAckNs;
+  with_held_.emplace_back(peer.id, peer.held_until_ns);
 }
 
 // In one message with the last changes: a get waits for them, and a second one would be in its way
@@ -563,7 +619,18 @@ void DirectoryServer::flush(Peer& peer) {
   peer.news.clear();
 }
 
+void DirectoryServer::send_bundle(Peer& peer) {
+  if (std::exchange(peer.held_until_ns, 0) == 0) return;
+  send(peer, peer.held.finish());
+  peer.held.clear();
+}
+
 void DirectoryServer::send(Peer& peer, std::span<const std::byte> message) {
+  if (peer.held_until_ns != 0) {
+    const bool is_bundled = wire::add_to_bundle(peer.held, message);
+    send_bundle(peer);
+    if (is_bundled) return;
+  }
   if (peer.hung_up) return;
   const auto sent = transport_.send(peer.id, message);
   if (sent) return;

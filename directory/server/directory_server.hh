@@ -74,6 +74,20 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   static constexpr uint32_t kSlice = 8192;
   static constexpr size_t kMessagesAtOnce = 16;
 
+  // The acknowledgement of a put's report waits so long for the grant of the node's next put.
+  static constexpr uint64_t kHeldAckNs = 200'000;
+  // A lookup that has waited so long for a turn is answered with "retry".
+  static constexpr uint64_t kHeldLookupNs = 100'000'000;
+  static constexpr size_t kHeldLookupsMax = 4096;
+
+  struct OpenLookup {
+    PeerId peer;
+    uint64_t cookie;
+    bool is_brief;
+    uint64_t turns;  // the last batch that was granted before it came
+    uint64_t until_ns;
+    std::vector<ObjectId> ids{};  // while it is held
+  };
   struct Peer {
     PeerId id;
     bool hung_up = false;                      // nothing from it counts any more
@@ -82,9 +96,11 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
     wire::MessageWriter news;                  // changes or promote orders, not yet sent
     std::deque<std::vector<std::byte>> inbox;  // the first one is handled in part
     size_t inbox_bytes = 0;
-    size_t reports_done = 0;   // of the first message in the inbox
-    ReportOutcome outcome;     // of those
-    uint64_t told_change = 0;  // of the last StoreMark that it was sent
+    size_t reports_done = 0;     // of the first message in the inbox
+    ReportOutcome outcome;       // of those
+    wire::MessageWriter held;    // a bundle that the next message takes along
+    uint64_t held_until_ns = 0;  // 0: there is none
+    uint64_t told_change = 0;    // of the last StoreMark that it was sent
 
     bool is_node() const { return node != kNoNode && !hung_up; }
   };
@@ -130,12 +146,16 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
+  bool awaits_turn(const OpenLookup& lookup, const ObjectId& id) const;
+  bool answer_lookup(Peer& peer, const OpenLookup& lookup, std::span<const ObjectId> ids);
+  void send_held();
   void acknowledge(Peer& peer, uint64_t sequence, const ReportOutcome& outcome);
   void confirm_subscriptions(Peer& peer, uint64_t cookie);
   void reply(Peer& peer, std::span<const std::byte> message);
   template <class News>
   void add_news(PeerId id, wire::Type type, const News& news);
   void flush(Peer& peer);
+  void send_bundle(Peer& peer);
   void send(Peer& peer, std::span<const std::byte> message);
   std::span<const ObjectId> copy_ids(const wire::Records<ObjectId>& ids);
 
@@ -152,6 +172,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::unordered_map<PeerId, Peer> peers_;
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
+  std::vector<OpenLookup> held_lookups_;  // the earliest first
+  // The peers that have held a bundle, and until when. Most have been sent it since.
+  std::deque<std::pair<PeerId, uint64_t>> with_held_;
   std::vector<NodeId> hung_up_on_;          // of which the services have not heard
   MemberService* members_ = nullptr;        // one of services_
   DeleteCoordinator* deletes_ = nullptr;    // one of services_

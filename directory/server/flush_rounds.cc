@@ -9,14 +9,11 @@ namespace {
 
 // So many cost about as much as the other messages of the call that wants the round.
 constexpr uint64_t kFreeMembers = 8;
-// So a node that keeps putting pays for one round trip in this time at most.
-constexpr uint64_t kOpenNsMin = 1'000'000'000;
 
 }  // namespace
 
-void FlushRounds::begin(const Members& members, uint64_t now_ns, const Send& send) {
+void FlushRounds::begin(const Members& members, const Send& send) {
   begun_++;
-  for (const auto& [node, since_ns] : opened_ns_) include(node);
   if (std::exchange(asks_all_, false)) {
     for (const auto& [node, entry] : members.all()) include(node);
   }
@@ -24,17 +21,8 @@ void FlushRounds::begin(const Members& members, uint64_t now_ns, const Send& sen
     const Members::Entry* const entry = members.find(node);
     if (entry == nullptr || !entry->is_awaited()) continue;
     awaited_.insert(node);
-    send(node, membership::Flush{begun_, close(node, *entry, now_ns)});
+    send(node, membership::Flush{begun_});
   }
-}
-
-// The mark goes with the Flush, and not with its answer, which the node's next Open may overtake.
-bool FlushRounds::close(NodeId node, const Members::Entry& entry, uint64_t now_ns) {
-  const auto opened = opened_ns_.find(node);
-  if (opened == opened_ns_.end() || now_ns < opened->second + kOpenNsMin) return false;
-  if (entry.stage != MemberStage::kPresent) return false;
-  opened_ns_.erase(opened);
-  return true;
 }
 
 void FlushRounds::pace(uint64_t now_ns, uint64_t sending_ns) {
@@ -53,7 +41,6 @@ void FlushRounds::on_flushed(NodeId node, uint64_t round) {
 void FlushRounds::on_unlinked(NodeId node) {
   awaited_.erase(node);
   included_.erase(node);
-  opened_ns_.erase(node);
 }
 
 }  // namespace obj::directory

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <set>
 
 #include "base/clock.hh"
@@ -14,8 +13,7 @@
 namespace obj::directory {
 
 // Asks members for their pending reports, one round at a time. All callers that want a round before
-// it begins share it. A round asks the open members, which may answer a put before its report, and
-// those that were included since the last round. Pure.
+// it begins share it. A round asks the members that were included since the last one. Pure.
 //
 // Limits: rounds take at most about a tenth of the directory's time, beyond eight members.
 class FlushRounds {
@@ -31,17 +29,11 @@ class FlushRounds {
   void include(NodeId node) { included_.insert(node); }
   void include_all() { asks_all_ = true; }
 
-  void open(NodeId node, uint64_t now_ns) { opened_ns_[node] = now_ns; }
-  // False: the leader has the report of each put that the member has answered.
-  [[nodiscard]] bool may_lack_puts_of(NodeId node) const {
-    return opened_ns_.contains(node) || awaited_.contains(node);
-  }
-
   [[nodiscard]] uint64_t next_deadline_ns() const {
     return wanted_ > begun_ && awaited_.empty() ? next_ns_ : kForeverNs;
   }
   // It leaves out the members that deletes do not wait for.
-  void begin(const Members& members, uint64_t now_ns, const Send& send);
+  void begin(const Members& members, const Send& send);
   // The round's messages have left, which took `sending_ns`.
   void pace(uint64_t now_ns, uint64_t sending_ns);
   void on_flushed(NodeId node, uint64_t round);
@@ -49,8 +41,6 @@ class FlushRounds {
   [[nodiscard]] const std::set<NodeId>& awaited() const { return awaited_; }
 
  private:
-  bool close(NodeId node, const Members::Entry& entry, uint64_t now_ns);
-
   // Bounds on the cost of one member. A longer time means that the thread was preempted.
   static constexpr uint64_t kCostNsMin = 2'000;
   static constexpr uint64_t kCostNsMax = 50'000;
@@ -61,7 +51,6 @@ class FlushRounds {
   uint64_t next_ns_ = 0;
   bool asks_all_ = false;
   std::set<NodeId> included_;
-  std::map<NodeId, uint64_t> opened_ns_;  // of the open members
   std::set<NodeId> awaited_;
 };
 

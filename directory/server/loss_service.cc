@@ -217,12 +217,11 @@ void LossService::update_health() {
   }
   for (const auto& [node, objects] : missing_.take_declared()) {
     health.declared += objects;
-    log::error(
-        "losses_declared",
-        {{"node", node},
-         {"objects", objects},
-         {"note", "the last copies of these kept objects were on that node"},
-         {"mend", "`objctl ls --cluster --lost` lists them; put them again or delete them"}});
+    log::error("losses_declared",
+               {{"node", node},
+                {"objects", objects},
+                {"note", "the last copies of these kept objects were on that node"},
+                {"mend", "`objctl ls --lost` lists them; put them again or delete them"}});
   }
   if (!watchers_.empty()) health.figures = figures_();
   health.etcd = state_.decisions().store().etcd_health();

@@ -30,6 +30,8 @@ void MemberService::on_epoch() {
   removed_.clear();
   mail_.clear();
   replies_.clear();
+  has_lost_store_ = false;
+  state_.set_knows_members(state_.decisions().epoch().has_value());
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
   clock_round_ = clock_lead_ns_ = 0;
   for (const MemberRecord& record :
@@ -80,7 +82,8 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
 
 bool MemberService::may_delete() {
   // A store that was lost cannot say which members are still finding their way back.
-  if (members_.is_any_expected() || (has_lost_store_ && state_.is_in_grace())) return false;
+  if (members_.is_any_expected() || (state_.awaits_strangers() && state_.is_in_grace()))
+    return false;
   if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
   return rounds_.has_passed(needed_round_);
 }
@@ -104,11 +107,20 @@ void MemberService::note_delete() {
   absence_change_ = std::max(absence_change_, state_.history().note_delete(state_.clock()));
 }
 
-uint64_t MemberService::flush() { return members_.is_any_joining() ? 0 : rounds_.want(); }
-
 uint64_t MemberService::flush(const ObjectId& id) {
   for (const NodeId node : state_.subscribers_of(id)) rounds_.include(node);
-  return flush();
+  return members_.is_any_joining() ? 0 : rounds_.want();
+}
+
+// One that has been absent for the loss timeout no longer counts, also if its heartbeats pass. A
+// leader in the minority still waits for one with storage, so that a power cut frees no name.
+bool MemberService::may_return(NodeId node) const {
+  const Members::Entry& entry = *members_.find(node);
+  const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
+  const bool is_overdue = away_ms >= state_.options().loss_timeout_ms &&
+                          (members_.hears_half() || entry.record.lacks_storage) &&
+                          state_.restart_ns_left(node) == 0;
+  return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
 }
 
 uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
@@ -211,13 +223,14 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
   has_standby_ = has_standby_ || hello.has_standby;
   const bool is_of_this_store = hello.store == state_.decisions().epoch()->store;
-  if (hello.store != 0 && !is_of_this_store) has_lost_store_ = true;
+  if (hello.store != 0 && !is_of_this_store && !std::exchange(has_lost_store_, true))
+    state_.await_strangers(to_ns(state_.options().loss_timeout_ms));
   // It has left, or its record is gone, so nobody knows which deletes it has missed.
   const bool was_removed = is_new && (is_of_this_store || (hello.store == hello.mark.store &&
                                                            state_.history().contains(hello.mark)));
   Link& link = links_[from];
   if (is_new && !was_removed) {
-    link.is_new = hello.store != 0 || hello.has_records || hello.has_puts;
+    link.is_new = hello.store != 0 || hello.has_records;
     link.is_stranger = hello.store != 0;
   }
   // It has lost its journal, or never had one, so no admission will end its absence.
@@ -230,11 +243,13 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     entry.stage = MemberStage::kOwing;
     entry.is_stopping = entry.record.has_stopped = false;
     entry.joined_at = state_.clock().now();
+    entry.life = hello.life;
+    entry.record.lacks_storage = !hello.has_storage;
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
     if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
-  rounds_.open(from, state_.now_ns());
+  link.turns = state_.holdings().turns().last_batch();
   link.notices_told = notices_.size();
   tell(from, membership::Welcome{members_.find(from)->joined_at});
   tell(from, membership::Owed{told_owed_});
@@ -387,6 +402,18 @@ bool MemberService::is_unrecorded_newcomer(NodeId node, const Members::Entry& en
   return link.needs_record && !state_.decisions().is_stored(link.change);
 }
 
+// The name of a put that a lost member has may have been granted again. The leader can only tell
+// when it has the reports of all members that were not lost.
+bool MemberService::must_let_others_list(NodeId node) const {
+  if (!members_.find(node)->was_lost) return false;
+  if (!state_.holdings().turns().have_ended(links_.at(node).turns)) return true;
+  return std::ranges::any_of(members_.unreported(), [&](NodeId other) {
+    const Members::Entry& entry = *members_.find(other);
+    if (entry.stage >= MemberStage::kClearing) return false;
+    return entry.is_linked() ? !entry.was_lost : entry.is_expected() || may_return(other);
+  });
+}
+
 // True: the link waits for nothing more.
 bool MemberService::advance(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
@@ -397,7 +424,8 @@ bool MemberService::advance(NodeId node, Link& link) {
   }
   if (awaits_store(link)) return false;
   if (entry.stage == MemberStage::kOwing) {
-    if (!state_.decisions().is_stored(link.commit_change)) return false;
+    if (!state_.decisions().is_stored(link.commit_change) || must_let_others_list(node))
+      return false;
     if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
     update(node, [&link](Members::Entry& changed) {
@@ -474,11 +502,6 @@ void MemberService::take(NodeId from, const membership::FlushWanted& wanted) {
   if (wanted.is_repeat) return;
   owes_round_ = true;
   rounds_.include(from);
-}
-
-void MemberService::take(NodeId from, const membership::Open& /*open*/) {
-  rounds_.open(from, state_.now_ns());
-  tell(from, membership::Opened{});
 }
 
 void MemberService::on_refused(NodeId node) {
@@ -561,6 +584,8 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
   if (forget.node == kNoNode) {
     log::warn("gaps_forgotten", {{"by", from}});
     change = folders_.forget_gaps();
+  } else if (forget.node == membership::kUnknownNodes) {
+    state_.await_strangers(0);
   } else if (state_.is_alive(forget.node)) {
     answer.outcome = kAlive;
   } else if (members_.is_member(forget.node) || was_written_off) {
@@ -647,7 +672,7 @@ void MemberService::step(uint64_t now_ns) {
   was_round_empty_ = false;
   if (now_ns >= rounds_.next_deadline_ns()) {
     const uint64_t began_ns = state_.options().work_clock_ns();
-    rounds_.begin(members_, now_ns, [&](NodeId node, const membership::Flush& flush) {
+    rounds_.begin(members_, [&](NodeId node, const membership::Flush& flush) {
       links_.at(node).moved_ns = now_ns;
       tell(node, flush);
     });
@@ -752,13 +777,13 @@ void MemberService::expel_if_stalled(NodeId node, Link& link) {
 // Members that may hold objects of which the leader has not heard.
 void MemberService::count_unaccounted() {
   const uint64_t loss_ns = to_ns(state_.options().loss_timeout_ms);
-  const auto may_return = [&](NodeId node) {
+  const auto may_list = [&](NodeId node) {
     const Members::Entry& entry = *members_.find(node);
     return members_.holds_unknown(node) && entry.stage < MemberStage::kClearing &&
            !entry.record.is_lost && state_.now_ns() - entry.absent_since_ns < loss_ns;
   };
   state_.set_awaits_members(members_.is_any_expected() || members_.is_any_joining() ||
-                            std::ranges::any_of(members_.unreported(), may_return));
+                            std::ranges::any_of(members_.unreported(), may_list));
 }
 
 // ---- mail ---------------------------------------------------------------------------------------

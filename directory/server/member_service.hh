@@ -59,15 +59,14 @@ class MemberService : public DirectoryService {
   // Passes a jump of the version clock on to all members. False: some may lack it, so the next
   // leader could grant a version below this one's.
   bool spread_clock();
-  // Requests a flush round, after which the table has every put that has returned by now. Returns
-  // the number of the round, or 0 while a member is joining.
-  uint64_t flush();
-  // The same, and the table then also has the copies that the id's subscribers have pulled.
+  // Requests a flush round, after which the table has the copies that the id's subscribers have
+  // pulled. Returns the number of the round, or 0 while a member is joining.
   uint64_t flush(const ObjectId& id);
-  const FlushRounds& rounds() const { return rounds_; }
   bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
   // Nodes that do not reach this directory may be serving each other.
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
+  // The member is absent, and a write must wait for it if it may hold the name.
+  bool may_return(NodeId node) const;
   // The leader is about to remove puts. absence_change() then covers the store's note of that.
   void note_delete();
   // The change of the store that recorded the last absence.
@@ -127,6 +126,7 @@ class MemberService : public DirectoryService {
     bool may_have_missed = true;   // removals that the leader did not keep
     bool is_goodbye_void = false;  // it was stopping when void_goodbyes() ran
     bool needs_record = false;     // it is new or written off, so it awaits its stored record
+    uint64_t turns = 0;            // the last batch that was granted before its Hello
     uint64_t orders = 0;           // that it must have applied for its next stage
     uint64_t change = 0;           // of the store that must be durable for its next stage
     uint64_t commit_change = 0;    // the last one that settle_committed() has made
@@ -148,7 +148,6 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::Ready& ready);
   void take(NodeId from, const membership::Flushed& flushed);
   void take(NodeId from, const membership::FlushWanted& wanted);
-  void take(NodeId from, const membership::Open& open);
   void take(NodeId from, const membership::Goodbye& goodbye);
   void take(NodeId from, const membership::Restarting& restarting);
   void take(NodeId from, const membership::Forget& forget);
@@ -171,6 +170,7 @@ class MemberService : public DirectoryService {
   [[nodiscard]] bool cannot_record() const;
   [[nodiscard]] bool awaits_store(const Link& link) const;
   [[nodiscard]] bool is_unrecorded_newcomer(NodeId node, const Members::Entry& entry) const;
+  [[nodiscard]] bool must_let_others_list(NodeId node) const;
   bool advance(NodeId node, Link& link);
   void admit(NodeId node, Link& link);
   void maintain();

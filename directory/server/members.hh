@@ -41,11 +41,13 @@ struct MemberRecord {
   uint64_t retained_ms = 0;   // how much of tombstone_retention_s has passed
   Version former_since = 0;   // 0: it is no former member
   bool is_forgotten = false;  // by the operator
+  bool lacks_storage = false;
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
     return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.unused,
-                    m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten);
+                    m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten,
+                    m.lacks_storage);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -89,6 +91,7 @@ class Members {
     bool was_lost = false;          // before its last join: lost, or absent for the loss timeout
     uint64_t absent_since_ns = 0;   // or since when this directory leads
     Version joined_at = 0;          // the clock of its Welcome, which its later puts exceed
+    uint64_t life = 0;              // see membership::Hello
     // Its copies that left the table with its lease.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
   };
@@ -186,16 +189,6 @@ class Members {
         holders.emplace_back(node, put->second);
     }
     return holders;
-  }
-  // The last of those members, or else the first member whose copies are not all known, or kNoNode.
-  NodeId likely_holder(const ObjectId& id) const {
-    if (const auto holders = silent_holders(id); !holders.empty()) return holders.back().first;
-    return unreported_.empty() ? kNoNode : *unreported_.begin();
-  }
-  // The highest version that an exclusive put may supersede on a member. One that has been present
-  // since a put was made was not lost with it.
-  Version superseded_up_to(NodeId node, Version winner) const {
-    return is_present(node) ? std::min(find(node)->joined_at, winner - 1) : winner - 1;
   }
   // The put of the id that the member held when it fell silent, which is then forgotten.
   std::optional<Held> take_held(NodeId node, const ObjectId& id) {

@@ -26,17 +26,6 @@ struct StoredLoss {
   uint16_t bytes() const { return static_cast<uint16_t>(encode_record(*this).size()); }
 };
 
-// An id has one entry, so that of `gone` may have taken the place of a silent node's other put.
-void recall_silent_puts(const DirectoryState& state, const Tombstone& gone, MissingPuts& missing) {
-  for (const auto& [node, held] : state.members().silent_holders(gone.id)) {
-    const auto [version, owner, origin] = held;
-    if (version == 0 || gone.covers(version, origin)) continue;
-    missing.on_retiring_hidden(
-        gone.id,
-        {.origin = origin, .version = version, .attributes = AttributesRef::of_owner(owner)}, node);
-  }
-}
-
 }  // namespace
 
 MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing)
@@ -45,39 +34,24 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMiss
   state_.holdings().set_missing_puts(*this);
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = entries_.find(tombstone.id);
-    if (found == entries_.end() || !tombstone.covers(found->second.version, found->second.origin))
-      return;
-    erase(tombstone.id);
-    if (tombstone.names_put()) recall_silent_puts(state_, tombstone, *this);
+    if (found != entries_.end() && tombstone.covers(found->second.version, found->second.origin))
+      erase(tombstone.id);
   });
 }
 
 // ---- what the table tells -----------------------------------------------------------------------
 
-void MissingObjects::on_copy_changed(const LocationChange& change, ChangeCause cause) {
-  const auto& [holder, copy] = change.location;
-  // A standby directory hears no deletes, so it cannot tell what a withdrawal means.
-  const bool is_withdrawn = change.kind == ChangeKind::kRemoved && cause == ChangeCause::kReport &&
-                            change.shape.attributes.is_kept() && copy.role == CopyRole::kPrimary &&
-                            state_.is_querying(holder.node);
-  if (is_withdrawn) record(change.id, change.shape, holder.node);
+void MissingObjects::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
   if (entries_.contains(change.id)) noted_.push_back(change.id);
 }
 
 void MissingObjects::on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) {
-  const bool is_lasting = put.attributes.is_kept() || put.attributes->is_exclusive;
-  if (is_lasting || !state_.has_reported(holder)) record(id, put, holder);
+  if (put.attributes.is_kept() || !state_.has_reported(holder)) record(id, put, holder);
 }
 
-// The id must not become absent when the other put goes. It is no loss while that one exists, so
-// the entry is that of an object that is not kept.
-void MissingObjects::on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) {
-  if (state_.has_reported(holder) || find(id) != nullptr) return;
-  ObjectShape silent = put;
-  silent.attributes = AttributesRef(Attributes{.owner = put.attributes->owner,
-                                               .scope = put.attributes->scope,
-                                               .ttl_ms = put.attributes->ttl_ms});
-  record(id, silent, holder);
+// A standby directory hears no deletes, so it cannot tell what a withdrawal means.
+void MissingObjects::on_withdrawn(const ObjectId& id, const ObjectShape& put, NodeId holder) {
+  if (put.attributes.is_kept() && state_.is_querying(holder)) record(id, put, holder);
 }
 
 bool MissingObjects::holds_back(const ObjectId& id, const ObjectShape& put) {
@@ -95,6 +69,12 @@ void MissingObjects::note_unpublished(const ObjectId& id, Version put, NodeId ho
   if (!is_heard(holder) && find(id) == nullptr) record(id, {.version = put}, holder);
 }
 
+// Only a put that was reported has an origin.
+void MissingObjects::forget_unreported(const ObjectId& id, NodeId writer) {
+  const Entry* const entry = find(id);
+  if (entry != nullptr && entry->origin == 0 && entry->node == writer) erase(id);
+}
+
 void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId node) {
   if (is_freed(put)) return;
   LastHolder& holder = holders_[node];
@@ -106,8 +86,7 @@ void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId n
   const bool is_kept = put.attributes.is_kept();
   if ((is_kept ? kept_ : entries_.size() - kept_) < state_.options().missing_objects_max) {
     const Entry& entry = insert(id, put, node);
-    const bool is_lasting = is_kept || put.attributes->is_exclusive;
-    (is_lasting ? holder.lasting : holder.droppable).push_back({id, entry.since_ns});
+    (is_kept ? holder.lasting : holder.droppable).push_back({id, entry.since_ns});
   } else {
     if (is_kept && on_unrecorded_) on_unrecorded_(node, holder.is_silent, put.attributes->name);
     if (holder.is_silent) unrecorded_holder_ = node;
@@ -181,9 +160,7 @@ void MissingObjects::examine(const ObjectId& id) {
            (entry->attributes.is_kept() || each.node.node == entry->node);
   });
   if (!is_back) return changed_.push_back(id);
-  const Tombstone found = Tombstone::of_put(id, entry->version, entry->origin);
   erase(id);
-  recall_silent_puts(state_, found, *this);
 }
 
 void MissingObjects::check_holders() {
@@ -275,7 +252,7 @@ void MissingObjects::end_waits(NodeId node, LastHolder& holder, size_t& work) {
     const bool has_copies = entries_.contains(id) && !state_.describe(id).copies.empty();
     if (!is_current(waiting)) continue;
     Entry& entry = entries_.at(id);
-    if (!entry.attributes.is_kept() || !is_leading) {
+    if (!is_leading) {
       erase(id);
     } else if (has_copies || has_silent_rival(id, entry)) {
       // A reader's copy is left, whose promotion or eviction decides; or another put may return.
@@ -314,7 +291,7 @@ void MissingObjects::store(const ObjectId& id, Entry& entry) {
   if (stored_bytes_ < kStoredBytesMax) return;
   log::warn("too_many_losses",
             {{"note", "after a restart of the directory, further lost objects are not found"},
-             {"mend", "delete what `objctl ls --cluster --lost` lists"}});
+             {"mend", "delete what `objctl ls --lost` lists"}});
 }
 
 // Between two epochs the lost objects stay lost.

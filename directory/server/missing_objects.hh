@@ -69,6 +69,12 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void uncover(std::span<const ObjectId> ids);
   // That member has a committed put, of which the table shows no copy.
   void note_unpublished(const ObjectId& id, Version put, NodeId holder);
+  // That member has lost its connection in a put's turn, and may have made the put.
+  void note_unreported(const ObjectId& id, const ObjectShape& claimed, NodeId writer) {
+    if (find(id) == nullptr) record(id, claimed, writer);
+  }
+  // It has not made it.
+  void forget_unreported(const ObjectId& id, NodeId writer);
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
   bool empty() const { return entries_.empty(); }
@@ -76,6 +82,8 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   bool has_ended(const ObjectShape& put) const {
     return put.attributes->scope != kNoScope && has_ended_(put.attributes->scope, put.version);
   }
+  // The same, or its TTL has passed.
+  bool is_freed(const ObjectShape& put) const;
   // Of the kept objects that are missing or lost.
   const NameIndex& names() const { return names_; }
   // All that has gone with the node is declared lost, and the decision store gets those losses.
@@ -106,18 +114,17 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
     bool has_unrecorded = false;
     uint64_t since_ns = 0;
     std::deque<Waiting> droppable{};  // end when it is no longer silent
-    std::deque<Waiting> lasting{};    // kept or exclusive: they wait for the whole loss timeout
+    std::deque<Waiting> lasting{};    // kept: they wait for the whole loss timeout
     std::vector<ObjectId> holding_back{};
   };
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
-  void on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
+  void on_withdrawn(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
   bool holds_back(const ObjectId& id, const ObjectShape& put) override;
 
   void record(const ObjectId& id, const ObjectShape& put, NodeId node);
   Entry& insert(const ObjectId& id, const ObjectShape& put, NodeId node);
-  bool is_freed(const ObjectShape& put) const;
   bool is_current(const Waiting& waiting);
   uint64_t loss_delay_ns() const;
   void examine(const ObjectId& id);

@@ -14,6 +14,9 @@
 namespace obj::directory {
 namespace {
 
+// A bit of ListCursor::position in the second part: the table is done, and the losses follow.
+constexpr uint32_t kAmongLosses = uint32_t{1} << 31;
+
 ListedObject listed_missing(const ObjectId& id, const MissingObjects::Entry& entry) {
   return {.id = id,
           .state = entry.loss_number != 0 ? ListedState::kLost : ListedState::kMissing,
@@ -56,7 +59,7 @@ void NameService::on_disconnected(NodeId node) {
 uint64_t NameService::next_answer_ns() const {
   if (waiting_.empty()) return kForeverNs;
   const Waiting& first = waiting_.front();
-  return members_.is_flushed(first.round) ? 0 : first.deadline_ns;
+  return state_.holdings().turns().have_ended(first.turns) ? 0 : first.deadline_ns;
 }
 
 uint64_t NameService::next_deadline_ns() const {
@@ -67,7 +70,7 @@ void NameService::step(uint64_t now_ns) {
   if (next_answer_ns() <= now_ns) {
     const Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
-    answer(first.node, first.request, first.round);
+    answer(first.node, first.request, first.turns);
   }
   for (uint32_t visits = 0; visits < kVisitsMax && !doubtful_.empty(); visits++) {
     const AttributesRef gone = std::move(doubtful_.front());
@@ -80,11 +83,11 @@ void NameService::step(uint64_t now_ns) {
 bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   auto request = decode_record<ListRequest>(message);
   if (!request) return false;
-  const uint64_t round = request->wants_flush && can_flush_for(from) ? members_.flush() : 0;
-  if (round == 0) {
-    answer(from, *request, 0);
+  const uint64_t turns = state_.holdings().turns().last_batch();
+  if (request->wants_flush && can_flush_for(from)) {
+    waiting_.push_back({from, std::move(*request), turns, state_.now_ns() + kFlushTimeoutNs});
   } else {
-    waiting_.push_back({from, std::move(*request), round, state_.now_ns() + kFlushTimeoutNs});
+    answer(from, *request, std::nullopt);
   }
   return true;
 }
@@ -94,15 +97,15 @@ bool NameService::can_flush_for(NodeId node) const {
          !state_.holdings().may_miss_any() && waiting_.size() < kWaitingMax;
 }
 
-// `round` is the flush that the page has waited for, or 0.
-void NameService::answer(NodeId node, const ListRequest& request, uint64_t round) {
+// `turns` is the last batch that the page has waited for, if it has.
+void NameService::answer(NodeId node, const ListRequest& request, std::optional<uint64_t> turns) {
   ListAnswer reply{.tag = request.tag,
                    .is_rebuilding = state_.holdings().may_miss_any(),
-                   .has_flushed = round != 0};
+                   .has_flushed = turns.has_value()};
   const bool can_tell = can_tell_gaps(request.query);
   if (!reply.is_rebuilding) reply.page = page_of(request.query);
   if (!can_tell) reply.page.gaps |= kGapUnknown;
-  if (round != 0 && !members_.is_flushed(round)) reply.page.gaps |= kGapUnflushed;
+  if (turns && !state_.holdings().turns().have_ended(*turns)) reply.page.gaps |= kGapUnflushed;
   nodes_.send(node, Topic::kNames, encode_record(reply).bytes());
 }
 
@@ -133,7 +136,9 @@ ListPage NameService::page_of(const ListQuery& query) {
   }
   builder.page.is_ordered = true;
   if (from.part == ListPart::kFirst) add_names(query, builder);
-  if (builder.page.next.part == ListPart::kSecond) add_unnamed(query, builder);
+  const ListCursor& next = builder.page.next;
+  if (next.part == ListPart::kSecond && next.position < kAmongLosses) add_unnamed(query, builder);
+  if (next.part == ListPart::kSecond && next.position >= kAmongLosses) add_lost(query, builder);
   return std::move(builder.page);
 }
 
@@ -146,7 +151,8 @@ std::optional<ListedObject> NameService::find(const ListQuery& query, const std:
                                               uint32_t& gaps) {
   const ObjectId id = object_id_from_name(name);
   const Located located = state_.describe(id);
-  if (missing_.has_ended(located.shape)) return std::nullopt;  // a flush leaves closed nodes out
+  if (missing_.has_ended(located.shape))
+    return std::nullopt;  // its removal may not be reported yet
   if (located.shape.attributes->name == name) {
     gaps |= members_.folders().gaps_beside(located.shape);
     return is_selected(query, id) ? std::optional(listed_object(id, located)) : std::nullopt;
@@ -154,8 +160,8 @@ std::optional<ListedObject> NameService::find(const ListQuery& query, const std:
   const MissingObjects::Entry* const entry = missing_.find(id);
   if (entry == nullptr || !entry->attributes.is_kept() || entry->attributes->name != name)
     return std::nullopt;
-  if (query.with_missing) return listed_missing(id, *entry);
-  if (entry->loss_number == 0) gaps |= kGapMissing;
+  if (query.with_missing || entry->loss_number != 0) return listed_missing(id, *entry);
+  gaps |= kGapMissing;
   return std::nullopt;
 }
 
@@ -181,28 +187,30 @@ void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
         builder.add(listed_object(id, located));
     }
     if (next.position == 0) {
-      next.part = ListPart::kEnd;
+      next.position = kAmongLosses;
       if (missing_.kept_missing() > 0) builder.page.gaps |= kGapMissing;
       return;
     }
   }
 }
 
-// In the order in which they were declared. The position is the last loss number.
+// In the order in which they were declared. The position has the last loss number. A list of all
+// objects has shown the named ones in its first part.
 void NameService::add_lost(const ListQuery& query, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   next.part = ListPart::kSecond;
   for (uint32_t visits = 0; visits < kVisitsMax && builder.room() > 0; visits++) {
-    const auto loss = missing_.losses_in_order().upper_bound(next.position);
+    const auto loss = missing_.losses_in_order().upper_bound(next.position & ~kAmongLosses);
     if (loss == missing_.losses_in_order().end()) {
       next.part = ListPart::kEnd;
       return;
     }
-    next.position = static_cast<uint32_t>(loss->first);
+    next.position = kAmongLosses | static_cast<uint32_t>(loss->first);
     const ObjectId id = loss->second;
     const MissingObjects::Entry* const entry = missing_.find(id);
     if (entry == nullptr || !query.admits(entry->attributes->name)) continue;
-    builder.add(listed_missing(id, *entry));
+    if (query.selection == ListSelection::kLost || entry->attributes->name.empty())
+      builder.add(listed_missing(id, *entry));
   }
 }
 

@@ -22,7 +22,7 @@
 namespace obj::directory {
 
 // Keeps the names in order, and asks the table for everything else. It remembers nothing between
-// two pages: the cursor comes with each query. A first page waits for a flush.
+// two pages: the cursor comes with each query. A first page waits for the open turns.
 //
 // Threads: the directory's reactor thread.
 // Limits:  16 bytes for each name. A step, and each part of a page, visits at most kVisitsMax
@@ -49,13 +49,13 @@ class NameService : public DirectoryService, private ObjectObserver {
   struct Waiting {
     NodeId node;
     ListRequest request;
-    uint64_t round;
+    uint64_t turns;  // the last batch that it waits for
     uint64_t deadline_ns;
   };
 
   [[nodiscard]] bool can_flush_for(NodeId node) const;
   [[nodiscard]] uint64_t next_answer_ns() const;
-  void answer(NodeId node, const ListRequest& request, uint64_t round);
+  void answer(NodeId node, const ListRequest& request, std::optional<uint64_t> turns);
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
   bool is_selected(const ListQuery& query, const ObjectId& id) const;
@@ -71,7 +71,7 @@ class NameService : public DirectoryService, private ObjectObserver {
   MissingObjects& missing_;
   const replication::Reconciler& reconciler_;
   MemberService& members_;
-  std::deque<Waiting> waiting_;  // by round and by deadline
+  std::deque<Waiting> waiting_;  // the earliest first
   // Every name that the table shows, and those in doubtful_. They share the table's memory.
   NameIndex names_;
   std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last

@@ -81,41 +81,37 @@ class RoomService : public DirectoryService, private ObjectObserver {
   }
 
   void on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) override {
-    if (change.shape.attributes->retention != Retention::kCache) return;
+    if (!change.shape.attributes.is_cache()) return;
     if (change.kind == ChangeKind::kAdded) cache_copies_++;
     if (change.kind == ChangeKind::kRemoved) cache_copies_--;
   }
 
   void warn() const {
-    log::remind(
-        log::Level::kWarn, "directory_memory_limit_reached",
-        {{"limit_bytes", state_.options().memory_limit->limit_bytes()},
-         {"objects", state_.objects()},
-         {"note", "nodes evict cache objects, then others that are not kept, then refuse puts"},
-         {"mend", "raise memory_limit of objdir, or of the node that runs the directory"}});
+    log::remind(log::Level::kWarn, "directory_memory_limit_reached",
+                {{"limit_bytes", state_.options().memory_limit->limit_bytes()},
+                 {"objects", state_.objects()},
+                 {"note", "nodes evict cache objects and pulled copies, then refuse puts"},
+                 {"mend", "raise memory_limit of objdir, or of the node that runs the directory"}});
   }
 
   // Three quarters of the greatest age that the node's objects can have by now. A node that is slow
   // to answer thus keeps the others from dropping warmer objects in its place.
-  [[nodiscard]] static uint64_t age_for(const Heard& heard, bool is_cache, uint64_t now_ns) {
-    const uint64_t age_ns = is_cache ? heard.answer.cache_age_ns : heard.answer.age_ns;
-    return (age_ns / 4 + (now_ns - std::min(now_ns, heard.at_ns)) / 4) * 3;
+  [[nodiscard]] static uint64_t age_for(const Heard& heard, uint64_t now_ns) {
+    return (heard.answer.age_ns / 4 + (now_ns - std::min(now_ns, heard.at_ns)) / 4) * 3;
   }
 
   // The allowances of all nodes add up to a part of the room between kFull and the ceiling.
   [[nodiscard]] RoomNotice notice_of(Pressure pressure, uint64_t now_ns) const {
     const uint64_t share = state_.objects() / kCacheShare;
-    const bool is_cache = cache_copies_ > share;
     uint64_t age_ns = 0;
-    for (const auto& [node, heard] : connected_)
-      age_ns = std::max(age_ns, age_for(heard, is_cache, now_ns));
+    for (const auto& [node, heard] : connected_) age_ns = std::max(age_ns, age_for(heard, now_ns));
     uint64_t cold_nodes = 0;
     for (const auto& [node, heard] : connected_) {
-      if (age_for(heard, is_cache, now_ns) >= age_ns / 4 * 3) cold_nodes++;
+      if (age_for(heard, now_ns) >= age_ns / 4 * 3) cold_nodes++;
     }
     const auto quota = static_cast<uint32_t>(share / std::max<uint64_t>(cold_nodes, 1) + 1);
-    if (!is_cache) return {.pressure = pressure, .quota = quota, .age_ns = age_ns};
-    const uint64_t allowance = headroom_.is_at_ceiling() ? 0 : share / (connected_.size() + 1);
+    const bool gains_room = cache_copies_ > share && !headroom_.is_at_ceiling();
+    const uint64_t allowance = gains_room ? share / (connected_.size() + 1) : 0;
     return {pressure, age_ns, static_cast<uint32_t>(allowance), quota};
   }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/wire/bundle.hh -- several messages of a node that travel as one.
+// directory/wire/bundle.hh -- several messages that travel as one.
 #pragma once
 
 #include <cstddef>

@@ -102,9 +102,9 @@ Result<Message> decode_node_list(const Header& header, Bytes body) {
 
 Result<Message> decode_reported(const Header& header, Bytes body) {
   ReportedBody fixed;
-  if (!take(body, fixed) || fixed.reserved != 0) return invalid("reported");
-  OBJ_TRY(const auto ids, records<ObjectId>(body, header.count, kReportsMax));
-  return Reported{header.sequence, fixed.refused, ids};
+  if (!take(body, fixed) || fixed.reserved != 0 || !body.empty() || header.count != 0)
+    return invalid("reported");
+  return Reported{header.sequence, fixed.refused};
 }
 
 Result<Message> decode_brief_lookup(const Header& header, Bytes body) {

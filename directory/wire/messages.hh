@@ -186,7 +186,6 @@ struct StoreTrouble {
 struct Reported {
   uint64_t sequence;
   uint32_t refused;
-  Records<ObjectId> conflicts;
 };
 struct Located {
   uint64_t cookie;

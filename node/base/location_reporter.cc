@@ -45,11 +45,9 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
 }
 
 LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
-                                   UnconfirmedPuts& puts, DeleteAgent& deletes,
-                                   OnOutside on_outside)
+                                   DeleteAgent& deletes, OnOutside on_outside)
     : parts_(parts),
       directory_(directory),
-      puts_(puts),
       deletes_(deletes),
       on_outside_(std::move(on_outside)),
       orphans_(directory, parts.timers) {

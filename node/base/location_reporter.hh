@@ -13,7 +13,6 @@
 #include "directory/client/directory_client.hh"
 #include "node/base/left_records.hh"
 #include "node/base/node_parts.hh"
-#include "node/base/unconfirmed_puts.hh"
 #include "node/delete/delete_agent.hh"
 
 namespace obj {
@@ -35,8 +34,8 @@ class LocationReporter : private StoreListener, private RecordListener {
   // Hears of a put, with its origin, that clients are about to miss in the table.
   using OnOutside = std::function<void(const Placement&, uint32_t)>;
 
-  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPuts& puts,
-                   DeleteAgent& deletes, OnOutside on_outside);
+  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, DeleteAgent& deletes,
+                   OnOutside on_outside);
   ~LocationReporter() override;
 
   // Also for a copy whose role has changed.
@@ -60,10 +59,9 @@ class LocationReporter : private StoreListener, private RecordListener {
   void on_sealed(const Placement& placement) override {
     report_sealed(placement);
     parts_.raise_floor(placement.id, placement.version, placement.attributes);
-    if (placement.origin != 0) return;
-    puts_.add(placement.version);  // a client has put it here
-    directory_.follow_put(placement.version);
-    if (placement.offset >= parts_.arena.size()) on_leaving_for_storage(placement);  // fallback
+    // A client has put it into the fallback file.
+    if (placement.origin == 0 && placement.offset >= parts_.arena.size())
+      on_leaving_for_storage(placement);
   }
   void on_leaving_for_storage(const Placement& placement) override {
     on_outside_(placement, shape_of(placement, parts_.self).origin);
@@ -89,7 +87,6 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
-  UnconfirmedPuts& puts_;
   DeleteAgent& deletes_;
   OnOutside on_outside_;
   LeftRecords orphans_;

@@ -45,6 +45,8 @@ class ScopedPuts;
 struct RequestId {
   SessionId session;
   uint32_t tag;
+
+  friend bool operator==(RequestId, RequestId) = default;
 };
 
 struct ServiceCounters {

@@ -145,8 +145,14 @@ Result<Operation> decode(const Request& request, const Layout& layout,
   // Not a switch over known enumerators alone: the value comes from the client.
   switch (request.op) {
     case RequestOp::kCreate:
-      return add_options(op::Create{id, request.create.data_bytes, request.create.metadata_bytes,
-                                    request.create.timeout_ms},
+      return add_options(op::Create{id,
+                                    request.create.data_bytes,
+                                    request.create.metadata_bytes,
+                                    request.create.timeout_ms,
+                                    {},
+                                    {},
+                                    request.put.terms,
+                                    access},
                          request, options, access);
     case RequestOp::kPutInline: return decode_put_inline(request, layout, options, access);
     case RequestOp::kSeal:

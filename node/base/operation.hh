@@ -32,6 +32,8 @@ struct Create {
   int32_t timeout_ms;
   AttributesRef attributes{};  // empty: a plain put
   std::string scope_name{};    // of attributes->scope
+  session::PutTerms terms{};
+  Access access{};
 };
 struct PutInline {
   ObjectId id;
@@ -42,13 +44,13 @@ struct PutInline {
   AttributesRef attributes{};
   std::string scope_name{};
   session::PutTerms terms{};
-  Access access{};  // for a replace
+  Access access{};
 };
 struct Seal {
   ObjectRef ref;
   int32_t timeout_ms = 0;  // for other nodes
   session::PutTerms terms{};
-  Access access{};  // for a replace
+  Access access{};
 };
 struct Abort {
   ObjectRef ref;

@@ -45,7 +45,7 @@ void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replace
     });
   }
   parts_.gets->on_deleted(id, is_replaced);
-  parts_.put_service->on_deleted(id);
+  parts_.put_service->on_deleted(id, is_replaced);
   parts_.admission.wake();
 }
 
@@ -88,21 +88,6 @@ void ObjectDeleter::remove(const ObjectId& id, const LocalPut& put) {
   if (parts_.storage != nullptr) tombstones_.note_removal(id);
 }
 
-namespace {
-
-// A copy that was read by ticket is promoted if it is reported before its put. The leader then
-// needs a flush to find the original, as in DirectoryState::proves_report().
-bool may_be_ahead_of_its_put(ObjectStore& store, const ObjectId& id, Version put) {
-  constexpr uint64_t kReportedNs = 2'000'000'000;
-  if (put + kReportedNs < store.clock().now()) return false;
-  const auto object = store.look_up(id);
-  if (!object) return true;
-  const AttributesRef& attributes = object->placement.attributes;
-  return object->placement.origin != 0 && !(attributes.is_replacing() && needs_copies(attributes));
-}
-
-}  // namespace
-
 directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
   const std::optional<LocalPut> put = parts_.puts.current(id);
   if (!put) return {};
@@ -118,8 +103,7 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   const bool has_storage = parts_.storage != nullptr;
   const bool was_in_memory = has_storage && parts_.store.look_up(id).has_value();
   directory::deletes::OwnCopy own = own_copy(id);
-  own.is_primary = own.is_primary && !may_be_ahead_of_its_put(parts_.store, id, own.put);
-  delete_here(id, Scope::kMemoryAndStorage);
+  if (!parts_.put_service->is_claiming(id)) delete_here(id, Scope::kMemoryAndStorage);
   // The leader decides whether a staged put comes before the delete.
   for (const LocalPut& put : parts_.puts.list(id)) {
     if (put.hidden > LocalPut::Hidden::kStaged) remove(id, put);

@@ -277,8 +277,8 @@ void GetService::cancel_oldest_prefetches(size_t count) {
   for (Call* const call : calls_.oldest(Call::Kind::kPrefetch, count)) discard(*call);
 }
 
-void GetService::fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) {
-  add_background(Call::Kind::kReplica, id, pull_class, purpose, kForeverNs);
+void GetService::fetch_replica(const ObjectId& id, PullClass pull_class) {
+  add_background(Call::Kind::kReplica, id, pull_class, Want::Purpose::kReplica, kForeverNs);
   if (pull_class == PullClass::kWait) settle();  // so that the caller can name its source
 }
 

@@ -115,7 +115,7 @@ class GetService : public RestoreListener {
   std::optional<BlockedCall> blocked_call() const { return admission_.blocked(); }
   // Starts a call that brings the object to this node. ReplicaKeeper::on_fetched() follows,
   // never from inside this call, unless cancel_replica() comes first.
-  void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose);
+  void fetch_replica(const ObjectId& id, PullClass pull_class);
   void cancel_replica(const ObjectId& id);
 
   const GetCounts& counts() const { return counts_; }

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "base/log.hh"
 #include "base/parse.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/pull_driver.hh"
@@ -39,8 +38,9 @@ std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
   ClusterParts* const cluster = parts_.cluster;
   if (cluster != nullptr && cluster->losses.availability(id) == Availability::kSilent)
     return std::nullopt;
-  std::string why = cluster != nullptr ? cluster->losses.explain(id) : "";
-  if (why.empty()) why = evictions_.explain(id);
+  if (cluster != nullptr && cluster->losses.is_expected(id))
+    return Miss{Outcome::kLost, cluster->losses.explain(id)};
+  std::string why = evictions_.explain(id);
   return Miss{Outcome::kNotFound, why.empty() ? "no node has it" : std::move(why)};
 }
 
@@ -108,32 +108,15 @@ std::optional<Miss> MissReasons::too_large(const Call& call) const {
                                       " (object_store_memory): " + fix};
 }
 
-namespace {
-
-constexpr const char* kEvictionHint =
-    "to keep objects, put them with --keep or pin them, raise object_store_memory or objects_max, "
-    "or set spill_directory";
-constexpr const char* kCacheEvictionHint =
-    "it was put with --cache, and storage was full or failing";
-
-}  // namespace
-
 EvictionLog::EvictionLog(const NodeParts& parts) : parts_(parts) {
   parts_.store.listeners().add(*this);
 }
 
-// With storage, a primary is evicted only after it was spilled, unless it is a cache object.
 void EvictionLog::on_gone(const Placement& placement, Departure why) {
   if (why != Departure::kEvicted || placement.role != CopyRole::kPrimary) return;
-  const Storage* const storage = parts_.storage;
-  if (storage != nullptr &&
-      (!placement.attributes.is_cache() || storage->find(placement.id) != nullptr))
-    return;
-  add(placement.id);
-  if (parts_.now_ns < log_at_ns_ || placement.attributes.is_cache()) return;
-  log_at_ns_ = parts_.now_ns + kLogEveryNs;
-  log::info("evicted_without_storage",
-            {{"id", to_hex(placement.id)}, {"total", count_}, {"hint", kEvictionHint}});
+  if (placement.attributes.is_cache() && parts_.find_record(placement.id) == nullptr) {
+    add(placement.id);
+  }
 }
 
 void EvictionLog::add(const ObjectId& id) {
@@ -145,8 +128,9 @@ std::string EvictionLog::explain(const ObjectId& id) {
   const Entry* const entry = find(id);
   if (entry == nullptr || entry->at_ns == kForeverNs) return {};
   const uint64_t age_s = (parts_.now_ns - std::min(entry->at_ns, parts_.now_ns)) / 1'000'000'000;
-  return "this node evicted it " + std::to_string(age_s) + " s ago to make room; " +
-         (parts_.storage != nullptr ? kCacheEvictionHint : kEvictionHint);
+  return "this node evicted it " + std::to_string(age_s) +
+         " s ago to make room; it was put with --cache" +
+         (parts_.storage != nullptr ? ", and storage was full or failing" : "");
 }
 
 void EvictionLog::forget(const ObjectId& id) {

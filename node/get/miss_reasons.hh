@@ -15,8 +15,8 @@
 
 namespace obj {
 
-// The objects that this node evicted last without a record, so that a get can tell a lost object
-// from one that was never put.
+// The cache objects that this node evicted last without a record, so that a get can tell them from
+// objects that were never put.
 // An eviction only appends to a ring. The index catches up when an id is looked up, so puts that
 // evict pay for no hash table.
 //
@@ -37,8 +37,6 @@ class EvictionLog : private ChangeListener {
   uint64_t count() const { return count_; }
 
  private:
-  static constexpr uint64_t kLogEveryNs = 60'000'000'000;
-
   struct Entry {
     ObjectId id;
     uint64_t at_ns;  // kForeverNs: the object was deleted since
@@ -53,7 +51,6 @@ class EvictionLog : private ChangeListener {
   // The last eviction number of each id, for the numbers below `indexed_`.
   FlatMap<ObjectId, uint64_t, SeededIdHash> index_{16, SeededIdHash::random()};
   uint64_t indexed_ = 0;
-  uint64_t log_at_ns_ = 0;
 };
 
 struct Miss {

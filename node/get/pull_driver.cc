@@ -104,7 +104,6 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   }
   if (parts_.cluster->awaited.is_awaited(id)) shared_.push_back(id);
   if (losses_.has_states()) losses_.on_requested(id, now_ns);
-  has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
   return manager().want(want, id, now_ns);
 }
 
@@ -127,13 +126,7 @@ void PullDriver::set_displacing(const ObjectId& id, bool is_displacing) {
 bool PullDriver::is_awaited(const ObjectId& id) const {
   using enum Want::Purpose;
   const WantedObject* const object = manager_.find_wanted(id);
-  return object != nullptr && (object->is_wanted_for(kClient) || object->is_wanted_for(kReplica) ||
-                               object->is_wanted_for(kSparingReplica));
-}
-
-bool PullDriver::spares_only_copies(const ObjectId& id) const {
-  const WantedObject* const object = has_sparing_wants_ ? manager_.find_wanted(id) : nullptr;
-  return object != nullptr && object->is_wanted_for(Want::Purpose::kSparingReplica);
+  return object != nullptr && (object->is_wanted_for(kClient) || object->is_wanted_for(kReplica));
 }
 
 // ---- what happened ------------------------------------------------------------------------------
@@ -255,7 +248,6 @@ void PullDriver::work(bool is_due, uint64_t now_ns) {
     } else if (manager_.has_actions()) {
       manager_.take_actions(actions_);
     } else {
-      if (!sparing_.empty()) resubmit_sparing();
       if (!has_news()) break;
     }
     for (const PullAction& action : actions_) carry_out(action);
@@ -416,28 +408,12 @@ void PullDriver::handle(const pull_action::Reserve& action) {
 }
 
 inline void PullDriver::submit(Copy& copy) {
-  copy.spec.spares_only_copies = spares_only_copies(copy.spec.id);
   copy.spec.is_urgent = !displacing_.empty() && displacing_.contains(copy.spec.id);
   const auto outcome = admission_.submit(copy.spec, {this, copy.pull}, now_ns_, kForeverNs);
   if (outcome) {
     on_admission(*outcome, now_ns_);
   } else {
-    if (copy.spec.spares_only_copies) sparing_.push_back(copy.pull);
     admission_.wake();  // it is in the queue now: whoever serves that must know
-  }
-}
-
-// A pull outlives its drain order if a client wants the object too. It may then drop only copies,
-// as any other pull does. REQUIRES: the manager has released the pulls that nobody wants.
-void PullDriver::resubmit_sparing() {
-  for (const PullKey pull : std::exchange(sparing_, {})) {
-    Copy* const copy = find_copy(pull);
-    if (copy == nullptr || copy->ref) continue;
-    if (spares_only_copies(copy->spec.id)) {
-      sparing_.push_back(pull);
-    } else if (admission_.cancel({this, pull})) {
-      submit(*copy);
-    }
   }
 }
 

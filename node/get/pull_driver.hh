@@ -159,9 +159,7 @@ class PullDriver : public directory::LocationListener,
   static void handle(const pull_action::Failed& action);
 
   bool is_awaited(const ObjectId& id) const;
-  bool spares_only_copies(const ObjectId& id) const;
   void submit(Copy& copy);
-  void resubmit_sparing();
   void withdraw(const Copy& copy, const ObjectId& id);
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
@@ -190,15 +188,13 @@ class PullDriver : public directory::LocationListener,
   bool is_awake_ = false;    // work() runs, or news_timer_ is set
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
-  bool has_sparing_wants_ = false;  // at any time so far
-  bool has_pulled_cache_ = false;   // the same
+  bool has_pulled_cache_ = false;  // at any time so far
   // Pulls that overlap in time count as one batch of uses.
   uint32_t use_batch_ = 1;
   uint32_t batch_uses_ = 0;
   uint64_t batch_begun_ns_ = 0;
 
-  std::vector<Copy> copies_;      // by slot_of_pull()
-  std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
+  std::vector<Copy> copies_;  // by slot_of_pull()
   // Not pulled again before stalls_timer_ fires, or the directory shows a newer put.
   std::map<ObjectId, Version> refused_;
   std::set<ObjectId> displacing_;

@@ -18,8 +18,7 @@ void ClusterListing::list(const ListQuery& query, uint64_t now_ns, Done done) {
   if (pending_.size() >= kPendingMax) {
     return done({.error = "too many listings wait for the directory: try again"});
   }
-  const bool is_new = query.from.epoch == 0;
-  pending_.add({query, std::move(done), 0, is_new}, now_ns + kTimeoutNs, 0);
+  pending_.add({query, std::move(done), now_ns + kAdmissionNs}, now_ns + kTimeoutNs, 0);
 }
 
 void ClusterListing::on_due(uint64_t tag, bool is_late) {
@@ -34,12 +33,10 @@ void ClusterListing::on_due(uint64_t tag, bool is_late) {
 
 uint64_t ClusterListing::send(uint64_t tag) {
   const Pending& pending = pending_.at(tag);
-  const uint64_t now_ns = pending_.now_ns();
-  if (now_ns < pending.waits_until_ns && !directory_.caught_up()) return now_ns + kReportsNs;
   const ByteWriter out =
-      encode_record(directory::ListRequest{tag, pending.query, pending.wants_flush});
+      encode_record(directory::ListRequest{tag, pending.query, pending.is_first_page()});
   const bool is_sent = directory_.send_to_queried(directory::Topic::kNames, out.bytes());
-  return is_sent ? kForeverNs : now_ns + kRetryNs;
+  return is_sent ? kForeverNs : pending_.now_ns() + kRetryNs;
 }
 
 bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
@@ -49,18 +46,13 @@ bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std:
   Pending* const found = pending_.find(tag);
   if (found == nullptr) return true;  // it timed out, or was sent twice
   if (page.objects.size() > found->query.count_max) return false;
-  if (is_rebuilding) {
-    found->saw_rebuilding = true;
+  const bool is_unflushed = found->is_first_page() && !has_flushed;
+  if (is_rebuilding || (is_unflushed && pending_.now_ns() < found->takes_gap_ns)) {
+    found->saw_rebuilding |= is_rebuilding;
     pending_.set_due(tag, pending_.now_ns() + kRetryNs);
     return true;
   }
-  if (!has_flushed && std::exchange(found->wants_flush, false)) {
-    found->is_unflushed = true;
-    found->waits_until_ns = pending_.now_ns() + kOwnReportsNs;
-    pending_.set_due(tag, pending_.now_ns() + kReportsNs);
-    return true;
-  }
-  if (found->is_unflushed) page.gaps |= kGapUnflushed;
+  if (is_unflushed) page.gaps |= kGapUnflushed;
   pending_.take(tag).done(std::move(page));
   return true;
 }

@@ -31,20 +31,18 @@ class ClusterListing : private directory::TopicListener {
 
  private:
   static constexpr size_t kPendingMax = 1024;
-  // Nodes collect their reports for a moment. If the directory cannot flush them, because it
-  // does not lead, a new listing waits this long.
-  static constexpr uint64_t kReportsNs = 20'000'000;
-  // It waits up to this long for the directory to confirm this node's own reports.
-  static constexpr uint64_t kOwnReportsNs = 250'000'000;
+  // Only the leader can hold a first page until the open puts are reported, and only for a node
+  // that it has admitted. A listing waits this long for that, and then takes a page with a gap.
+  static constexpr uint64_t kAdmissionNs = 1'000'000'000;
   static constexpr uint64_t kRetryNs = 100'000'000;
 
   struct Pending {
     ListQuery query;
     Done done;
-    uint64_t waits_until_ns;  // for this node's reports
-    bool wants_flush;
+    uint64_t takes_gap_ns;  // from then on, a first page need not be flushed
     bool saw_rebuilding = false;
-    bool is_unflushed = false;
+
+    [[nodiscard]] bool is_first_page() const { return query.from.epoch == 0; }
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;

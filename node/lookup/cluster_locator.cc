@@ -103,7 +103,7 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
     directory::Answer answer;
     for (const ObjectId& id : asked) {
       const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
-      const bool exists = presence.place > session::Place::kCreating;
+      const bool exists = presence.exists();
       const bool is_replacing = exists && answer.shape.attributes.is_replacing();
       if (is_replacing) floors_.raise(id, answer.shape.version);
       parts_.raise_floor(id, answer.shape.version, answer.shape.attributes);
@@ -151,8 +151,9 @@ session::Presence ClusterLocator::presence_of(const ObjectId& id,
   using directory::CopyState;
   using session::Place;
   if (answer.status == directory::LookupStatus::kRetry) return {};
-  if (may_return(answer.status) && !directory_.is_deleting(id)) {
-    return {.metadata_bytes = answer.last_holder};
+  if (answer.status > directory::LookupStatus::kRetry && !directory_.is_deleting(id)) {
+    return {.metadata_bytes = answer.last_holder,
+            .place = may_return(answer.status) ? Place::kUnknown : Place::kLost};
   }
   std::optional<Place> nearest;
   for (const directory::Location& location : answer.shown()) {

@@ -10,6 +10,7 @@
 #include "node/delete/delete_agent.hh"
 #include "node/lookup/holder_links.hh"
 #include "node/members/membership.hh"
+#include "node/put/put_claims.hh"
 #include "node/serve/held_copies.hh"
 
 namespace obj {
@@ -37,6 +38,7 @@ void HolderAnswers::answer(PeerId peer, const peer_wire::HolderQuery& query) {
     auto held = cluster_.reporter.find_copy(id);
     if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) {
       const bool is_parked = query.wait != Wait::kNo && park(peer, id);
+      if (is_parked && query.wait == Wait::kQuietly) cluster_.put_claims.expect(id);
       if (!is_parked || query.wait != Wait::kQuietly) answer.entries.push_back({.id = id});
       continue;
     }

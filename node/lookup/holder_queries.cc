@@ -51,6 +51,11 @@ void HolderQueries::guess(const ObjectId& id) {
   query.is_hint = hint != 0;
 }
 
+void HolderQueries::on_coming(const ObjectId& id, uint32_t writer) {
+  if (find(id) == nullptr && directory_.subscriptions().is_nowhere(id))
+    ask(id, {.holder = writer, .is_expected = true});
+}
+
 void HolderQueries::doubt(const ObjectId& id) {
   Query* const query = find(id);
   if (query != nullptr && query->stage == Stage::kHeld) enqueue(id, *query);

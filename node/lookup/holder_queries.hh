@@ -52,6 +52,8 @@ class HolderQueries : private directory::SubscriptionGate {
   // Asks the node of the id's hint, or else the one that has had the last small objects. Only a put
   // that the directory shows counts. REQUIRES: PullDriver is about to get a want for it.
   void guess(const ObjectId& id);
+  // The leader has granted the name to that node, so a get that waits asks there, as by ticket.
+  void on_coming(const ObjectId& id, uint32_t writer);
   // Numbers gets and questions in one sequence, which shows what began before a question was sent.
   uint64_t next_number() { return ++last_number_; }
   // For the gets up to this number, no holder has the object or may still say so.

@@ -109,8 +109,10 @@ void LookupService::on_found(Batches::iterator batch, std::span<const Whereabout
   for (size_t i = 0; i < batch->ids.size(); i++) {
     if (!is_place_unknown(batch->found[i])) continue;
     // The directory may not know yet what this node has got meanwhile.
-    const Whereabouts& told = batch->misses_fast && next->is_cut_off ? kFoundNowhere : *next;
-    const bool is_nowhere = told.presence.place == session::Place::kNowhere;
+    const bool is_lost = next->presence.place == session::Place::kLost;
+    const bool misses = batch->misses_fast && (next->is_cut_off || is_lost);
+    const Whereabouts& told = misses ? kFoundNowhere : *next;
+    const bool is_nowhere = is_lost || told.presence.place == session::Place::kNowhere;
     batch->found[i] =
         is_nowhere || prefers_own ? find_here(batch->ids[i], told, batch->is_use) : told;
     ++next;

@@ -26,7 +26,6 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
   directory_.listen(directory::Topic::kMembers, *this);
-  directory_.set_put_observer([this](Version put) { on_acknowledged(put); });
   directory_.hold_inventory(holds_inventory_);
   if (parts.journal == nullptr) return;
   for (const JournalEntry& entry : parts.journal->load(JournalTable::kMembership)) {
@@ -37,11 +36,7 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
     if (!record_.is_handover || parts.store.table().first_unused() > 0) life_ = record_.life;
     save_life(0, false);
   }
-  if (record_.unconfirmed_from == 0) return;
   parts.store.clock().observe(record_.unconfirmed_from);
-  puts_.add(record_.unconfirmed_from);
-  puts_.add(parts.store.clock().now());
-  puts_.note_time(parts.store.clock().now_ns());
 }
 
 void Membership::step(uint64_t now_ns) {
@@ -49,7 +44,6 @@ void Membership::step(uint64_t now_ns) {
   parts_.saved_clock.save(parts_.store.clock());
   review_.step(now_ns);
   if (!directory_.has_leader()) stage_ = Stage::kAway;
-  if (is_opening()) check_opening(now_ns);
   if (holds_inventory_ && directory_.connected()) {
     hold_until_ns_ = std::min(hold_until_ns_, now_ns + kHoldInventoryNs);
   }
@@ -60,17 +54,12 @@ void Membership::step(uint64_t now_ns) {
   }
   if (is_reviewed) {
     stage_ = Stage::kListing;
-    reported_put_ = puts_.last();
     directory_.report_to_leader();
   }
   if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
     send_ready();
-  // The leader may have acknowledged a put before its time was noted, and does not do so again.
-  if (stage_ == Stage::kAdmitted) puts_.confirm(reported_put_);
-  if (now_ns >= save_ns()) save(record_.store, puts_.first());
   if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
-  timer_.fire_by(std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, save_ns(),
-                           save_mark_ns(), opening_until_ns_}));
+  timer_.fire_by(std::min(holds_inventory_ ? hold_until_ns_ : kForeverNs, save_mark_ns()));
 }
 
 void Membership::send(const membership::ToLeader& message) {
@@ -93,7 +82,6 @@ void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
   connection_++;
   timer_.wake();
-  is_closed_ = false;
   named_readers_.clear();
   repeated_readers_.clear();
   if (!directory_.has_leader() || is_stopping_) return;
@@ -104,12 +92,11 @@ void Membership::on_directory_queried(size_t /*directory*/) {
 
 void Membership::greet() {
   if (pages_sent_ < inherited_.pages()) return send(inherited_.page(pages_sent_++));
-  hello_ns_ = parts_.store.clock().now_ns();
   send(membership::Hello{.store = record_.store,
                          .has_records = had_records_ && !was_admitted_,
                          .has_standby = directory_.replicas().size() > 1,
                          .mark = directory_.mark(),
-                         .has_puts = !puts_.empty() || puts_.has_new(),
+                         .has_storage = parts_.storage != nullptr,
                          .was_admitted = was_admitted_,
                          .life = life_});
 }
@@ -121,7 +108,7 @@ void Membership::take(const membership::More& /*more*/) {
 void Membership::take(const membership::Welcome& welcome) {
   if (stage_ != Stage::kGreeting) return;
   stage_ = Stage::kOwing;
-  hello_clock_ = welcome.clock;
+  started_ = welcome.clock - std::min(welcome.clock, parts_.store.clock().now_ns() - started_ns_);
   // It runs on only from a time that was read after this message.
   leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
   leader_clock_.observe(welcome.clock);
@@ -146,8 +133,8 @@ void Membership::take(const membership::Proceed& proceed) {
   }
   save(epoch->store, record_.unconfirmed_from);
   directory::Doubt doubt = inherited_.is_doubted() ? directory::Doubt::kAll : proceed.doubt;
-  // A new process has pulled without knowing who is absent. If it had no records, all else that it
-  // holds was put by its own clients.
+  // A new process has pulled without knowing who is absent. If it had no records, it holds nothing
+  // else.
   if (!was_admitted_ && (!had_records_ || doubt == directory::Doubt::kNone)) {
     doubt = directory::Doubt::kPulledCopies;
   }
@@ -173,7 +160,7 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
   if (stage_ != Stage::kListing) return;
   stage_ = Stage::kAdmitted;
   was_admitted_ = true;
-  on_acknowledged(reported_put_);
+  save(record_.store, 0);
   inherited_.erase();
   events_.on_admitted();
 }
@@ -184,7 +171,6 @@ void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.remo
 
 // The leader does not count on the reports of a node that is still listing them.
 void Membership::take(const membership::Flush& flush) {
-  is_closed_ = is_closed_ || flush.closes;
   repeat_readers();
   if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
     return send(membership::Flushed{flush.round});
@@ -218,72 +204,13 @@ void Membership::repeat_readers() {
   }
 }
 
-void Membership::open() {
-  if (is_opening()) return;
-  opening_until_ns_ = parts_.store.clock().now_ns() + kAnswerNs;
-  timer_.fire_by(opening_until_ns_);
-  directory_.bundle_until_flush();  // with the put's report
-  send(membership::Open{});
-}
+// ---- the journal --------------------------------------------------------------------------------
 
-// At once, since the next message may close this node again.
-void Membership::take(const membership::Opened& /*opened*/) {
-  is_closed_ = false;
-  if (is_opening()) check_opening(timer_.now_ns());
-}
-
-// A put has no deadline, so the node gives the leader up instead.
-void Membership::check_opening(uint64_t now_ns) {
-  if (is_closed() && now_ns >= opening_until_ns_) {
-    directory_.hang_up_on_leader({ErrorCode::kTimeout, 0, "directory: no answer for a put"});
-  }
-  if (is_closed()) return;
-  opening_until_ns_ = kForeverNs;
-  events_.on_opened();
-}
-
-// ---- puts that the leader has not confirmed -----------------------------------------------------
-
-// The leader's clock runs at least as fast as time, so the delete was decided no earlier than this.
+// A delete that was decided since this process started is newer than all those puts.
 directory::Tombstone Membership::narrow(directory::Tombstone tombstone) const {
-  if (tombstone.names_put()) return tombstone;
-  constexpr uint64_t kDriftShift = 12;  // 244 parts in a million
-  uint64_t ago_ns = hello_clock_ - std::min(hello_clock_, tombstone.version);
-  ago_ns += ago_ns >> kDriftShift;
-  const uint64_t decided_ns = hello_ns_ - std::min(hello_ns_, ago_ns);
-  tombstone.version = std::min(tombstone.version, puts_.older_than(decided_ns));
+  if (record_.unconfirmed_from != 0 && !tombstone.names_put() && tombstone.version < started_)
+    tombstone.version = std::min(tombstone.version, record_.unconfirmed_from - 1);
   return tombstone;
-}
-
-// Until the node is admitted, a delete may have returned whose order is still on its way.
-void Membership::on_acknowledged(Version put) {
-  reported_put_ = std::max(reported_put_, put);
-  if (stage_ != Stage::kAdmitted) return;
-  puts_.confirm(reported_put_);
-  if (record_.unconfirmed_from == 0) return;
-  save(record_.store, 0);
-  timer_.wake();  // later puts may be late too
-  if (parts_.journal == nullptr) return;
-  syncs_++;
-  parts_.journal->sync([this](const Result<void>&, const std::string&) {
-    if (--syncs_ > 0) return;
-    for (const auto& done : std::exchange(waiting_, {})) done();
-  });
-}
-
-void Membership::when_confirmed(std::function<void()> done) {
-  directory_.when_reported([this, done = std::move(done)] {
-    const bool is_saved = record_.unconfirmed_from == 0 && syncs_ == 0;
-    if (is_saved || parts_.journal == nullptr) return done();
-    waiting_.push_back(done);
-  });
-}
-
-// After a crash, the journal tells the records that may be newer than a delete.
-uint64_t Membership::save_ns() const {
-  if (parts_.storage == nullptr || puts_.empty() || record_.unconfirmed_from != 0)
-    return kForeverNs;
-  return stage_ == Stage::kAdmitted ? puts_.first_ns() + kLateNs : 0;
 }
 
 uint64_t Membership::save_mark_ns() const {
@@ -343,8 +270,7 @@ void Membership::take(const membership::Restarting& restarting) {
 }
 
 void Membership::prepare_handover() {
-  note_puts(parts_.store.clock().now_ns());
-  save(record_.store, puts_.empty() ? 0 : puts_.first());
+  save(record_.store, record_.unconfirmed_from);
   save_life(life_, parts_.store.table().first_unused() > 0);  // else a failed one loses nothing
 }
 

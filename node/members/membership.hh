@@ -20,7 +20,6 @@
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
 #include "node/base/node_parts.hh"
-#include "node/base/unconfirmed_puts.hh"
 #include "node/members/inherited_journal.hh"
 #include "node/members/return_review.hh"
 #include "spill/journal/journal.hh"
@@ -37,8 +36,6 @@ class Membership : private directory::TopicListener {
     std::function<void()> on_admitted;
     // Pulls that go by a holder's answer must subscribe now.
     std::function<void()> on_flush;
-    // The wait that open() began has ended.
-    std::function<void()> on_opened;
     // Another node has announced a restart, or is present again.
     std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
   };
@@ -52,12 +49,6 @@ class Membership : private directory::TopicListener {
   // The node may lack kept objects of its last process, as after a crash. Call it before any step.
   void begin_new_life() { life_ = parts_.self.incarnation; }
 
-  // Call it in each step, with a time that was read after the clients' requests.
-  void note_puts(uint64_t now_ns) {
-    if (!puts_.has_new()) return;
-    if (puts_.empty()) timer_.wake();
-    puts_.note_time(now_ns);
-  }
   // Call it on each tick. It saves the clock, and notices a lost leader or slow storage.
   void keep_house() { timer_.wake(); }
 
@@ -68,19 +59,10 @@ class Membership : private directory::TopicListener {
   // The leader's clock shows at least this.
   Version leader_clock() const { return leader_clock_.now(); }
   void observe_leader(Version clock) { leader_clock_.observe(clock); }
-  // The part of a tombstone that covers no put that this node may have made after its delete.
+  // The part of a tombstone that spares the puts of Record::unconfirmed_from.
   directory::Tombstone narrow(directory::Tombstone tombstone) const;
-  UnconfirmedPuts& puts() { return puts_; }
-  // Calls `done` when a leader has applied all reports so far, and the puts among them count as
-  // confirmed after a crash too. Never from inside this call.
-  void when_confirmed(std::function<void()> done);
   // See membership::FlushWanted.
   void want_flush(directory::NodeId reader = directory::kNoNode);
-  // Flushes leave this node out, so it must not answer a put whose report the leader may lack.
-  bool is_closed() const { return is_closed_ && is_admitted(); }
-  // Events::on_opened follows when the leader has answered, or is lost. REQUIRES: is_closed().
-  void open();
-  bool is_opening() const { return opening_until_ns_ != kForeverNs; }
 
   // A drain outlasts a crash, and ends with say_goodbye().
   Drain drain() const { return record_.drain; }
@@ -96,7 +78,7 @@ class Membership : private directory::TopicListener {
   // echoed the message.
   void announce_restart();
   bool is_announcing() const { return is_announcing_ && is_welcome(); }
-  // A successor takes over the objects in memory, and must know which puts are unconfirmed.
+  // A successor takes over the objects in memory, and continues this life.
   void prepare_handover();
   bool has_left() const { return is_leaving_ && !awaits_left_; }
   // Asks the leader which of at most kListMax puts another member has.
@@ -113,8 +95,6 @@ class Membership : private directory::TopicListener {
  private:
   // How long a standby waits for withheld records.
   static constexpr uint64_t kHoldInventoryNs = 5'000'000'000;
-  // The journal notes a put that is still unconfirmed after this time.
-  static constexpr uint64_t kLateNs = 500'000'000;
   // A busy leader names a new mark many times a second.
   static constexpr uint64_t kMarkPauseNs = 1'000'000'000;
   static constexpr uint64_t kAnswerNs = 5'000'000'000;
@@ -124,7 +104,9 @@ class Membership : private directory::TopicListener {
   // What the journal keeps.
   struct Record {
     uint64_t store = 0;
-    Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
+    // Only a journal of release 0.5 or earlier has it: no leader knows the puts from this one on,
+    // so they may be newer than a delete that the node has missed.
+    Version unconfirmed_from = 0;
     directory::StoreMark mark{};
     Drain drain = Drain::kOff;
     // That the next process continues, or 0. After a handover it does so only with the objects.
@@ -152,7 +134,6 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Proceed& proceed);
   void take(const directory::membership::Admitted& admitted);
   void take(const directory::membership::Flush& flush);
-  void take(const directory::membership::Opened& opened);
   void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
   void take(const directory::membership::Owed& owed);
@@ -165,12 +146,9 @@ class Membership : private directory::TopicListener {
   void send_ready();
   void send_flushed(uint64_t round);
   void repeat_readers();
-  void check_opening(uint64_t now_ns);
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
-  void on_acknowledged(Version put);
-  uint64_t save_ns() const;
   uint64_t save_mark_ns() const;
   void save(uint64_t store, Version unconfirmed_from);
   void save_life(uint64_t life, bool is_handover);
@@ -182,28 +160,21 @@ class Membership : private directory::TopicListener {
   Timer timer_;
   InheritedJournal inherited_;
   ReturnReview review_;
-  UnconfirmedPuts puts_;
   Record record_;
   uint64_t life_ = parts_.self.incarnation;  // see membership::Hello
 
   Stage stage_ = Stage::kAway;
   uint64_t connection_ = 0;  // counts them
   size_t pages_sent_ = 0;
-  // When the Hello left, and the leader's clock after it had arrived.
-  uint64_t hello_ns_ = 0;
-  Version hello_clock_ = 0;
+  const uint64_t started_ns_ = parts_.store.clock().now_ns();
+  Version started_ = 0;  // the same by the leader's clock, or a little earlier
   VersionClock leader_clock_;
-  Version reported_put_ = 0;  // the leader has the puts up to this one when it admits this node
-  size_t syncs_ = 0;          // of a record that confirms puts
-  std::vector<std::function<void()>> waiting_;  // for that
   uint64_t saved_ns_ = 0;
   uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
   // Since the last Flush: the readers that a FlushWanted has named, and those of later evictions.
   std::set<directory::NodeId> named_readers_;
   std::set<directory::NodeId> repeated_readers_;
-  bool is_closed_ = false;
-  uint64_t opening_until_ns_ = kForeverNs;
 
   bool was_admitted_ = false;  // since the start
   bool had_records_ = false;   // at the start, or objects of a predecessor

@@ -57,8 +57,6 @@ void ReturnReview::set_policy(UnconfirmedPolicy policy) {
   if (std::exchange(policy_, policy) != policy) want_pass();
 }
 
-// No leader has heard of a put that this process made before it first joined, so no delete that the
-// node has missed was meant for it.
 void ReturnReview::on_heard(directory::Doubt doubt) {
   const bool is_first = !std::exchange(has_heard_, true);
   const bool doubts_all = doubt == directory::Doubt::kAll;
@@ -73,6 +71,21 @@ void ReturnReview::hide(const PutName& put) {
   parts_.store.floors().hide(put.id, put.version);
   withhold(put);
   want_pass();
+}
+
+void ReturnReview::give_way(const PutName& put) {
+  const std::optional<LocalPut> held = parts_.puts.current(put.id);
+  if (!held || held->version != put.version) return;
+  if (!held->is_primary || held->attributes.is_cache())
+    return parts_.deleter->delete_up_to(directory::Tombstone::of_put(put.id, put.version));
+  log::remind(
+      log::Level::kWarn, "name_taken",
+      {{"id", to_hex(put.id)},
+       {"name", held->attributes->name},
+       {"note", "another node has another put of this name, so this node withholds its own"},
+       {"mend", "see `objctl doctor`"}});
+  note_unconfirmed(put);
+  hide(put);
 }
 
 // ---- doubts -------------------------------------------------------------------------------------

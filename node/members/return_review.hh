@@ -52,6 +52,8 @@ class ReturnReview {
 
   // Withholds this node's put for as long as the leader shows another one.
   void hide(const directory::PutName& put);
+  // Another put has the name. This one is withheld from now on, or dropped if nobody would miss it.
+  void give_way(const directory::PutName& put);
   // A record of the put is withheld until another member confirms it.
   void note_unconfirmed(const directory::PutName& put);
 

@@ -135,23 +135,8 @@ void CommitAgent::take(const commits::Stage& order) {
   if (parts_.staged.find(put) != nullptr) return confirm(put, order.number);
   if (is_writer) return reply(Reply::kFailed, "it has dropped its own put");
   if (!parts_.admission.budget().takes_objects()) return reply(Reply::kNoRoom);
-  // A node keeps one put of an id, so of two repairs that have chosen it the first goes on.
-  if (order.is_repair && !fetching_.contains(put)) {
-    if (current && current->is_primary) return reply(Reply::kOtherPut);
-    if (replication_.keeper().is_fetching(put.id) || is_repairing(put.id))
-      return reply(Reply::kNotNow);
-    std::erase_if(repairs_, [this](const PutName& each) { return !is_under_way(each); });
-    repairs_.insert(put);
-  }
   if (!fetching_.insert_or_assign(put, order.number).second) return;
-  if (replication_.host().guests().objects > 0)
-    replication_.host().give_way(shape_of(shape).extent_bytes);
   fetches_.start(order);
-}
-
-void CommitAgent::take(const commits::Drop& drop) {
-  if (fetching_.erase(drop.put) > 0) fetches_.cancel(drop.put);
-  parts_.staged.drop(drop.put);
 }
 
 void CommitAgent::on_fetched(const PutName& put, Reply reply, const std::string& why) {
@@ -176,15 +161,6 @@ void CommitAgent::confirm(const PutName& put, uint64_t number) {
 
 // ---- publishing ---------------------------------------------------------------------------------
 
-bool CommitAgent::is_repairing(const ObjectId& id) const {
-  return std::ranges::any_of(
-      repairs_, [&](const PutName& each) { return each.id == id && is_under_way(each); });
-}
-
-bool CommitAgent::is_under_way(const PutName& put) const {
-  return fetching_.contains(put) || parts_.staged.find(put) != nullptr;
-}
-
 // A restart may have served the put from its record. A get may have pulled it from a holder that
 // has published sooner, but that copy is no replica. A repaired put takes the place of no other.
 bool CommitAgent::is_needless(const commits::Publish& publish) const {
@@ -194,8 +170,7 @@ bool CommitAgent::is_needless(const commits::Publish& publish) const {
   const std::optional<LocalPut> current = parts_.puts.current(publish.put.id);
   if (!current) return false;
   if (publish.is_repair || current->version == publish.put.version) return current->is_primary;
-  const bool was_granted = current->attributes.is_replacing() || current->attributes->is_exclusive;
-  return was_granted && current->version > publish.put.version;
+  return current->version > publish.put.version;
 }
 
 // After a crash the put is a record, which needs no publishing.

@@ -42,7 +42,6 @@ class CommitAgent : private directory::TopicListener {
   void cancel_fetches();
   [[nodiscard]] size_t reads_in_flight() const { return fetches_.reads_in_flight(); }
   // This node is staging a replica of a hidden put of the id.
-  [[nodiscard]] bool is_repairing(const ObjectId& id) const;
   // The node stops, so it ends the stages that it has not confirmed.
   void refuse_fetches();
 
@@ -56,14 +55,12 @@ class CommitAgent : private directory::TopicListener {
   void take(const directory::commits::Refused& refused) const;
   void take(const directory::commits::Publish& publish);
   void take(const directory::commits::Settled& settled);
-  void take(const directory::commits::Drop& drop);
 
   void on_fetched(const PutName& put, replication::Reply reply, const std::string& why);
   void answer(const PutName& put, uint64_t number, replication::Reply reply,
               const std::string& why);
   void confirm(const PutName& put, uint64_t number);
   [[nodiscard]] bool is_needless(const directory::commits::Publish& publish) const;
-  [[nodiscard]] bool is_under_way(const PutName& put) const;
   void send_mail();
 
   NodeParts& parts_;
@@ -74,7 +71,6 @@ class CommitAgent : private directory::TopicListener {
   StagedFetches fetches_;
   std::map<PutName, uint64_t> fetching_;  // with the number of the latest order
   std::set<PutName> unsettled_;           // staged on earlier connections
-  std::set<PutName> repairs_;             // also some that have ended
   uint64_t store_ = 0;                    // the last leader's decision store; 0: there was none
   bool is_doubted_ = false;               // the next leader cannot know of their commits
   uint64_t connection_ = 0;

@@ -17,13 +17,13 @@ using session::Outcome;
 
 namespace {
 
-// A put would replace the withheld object, which may be an earlier winner or a kept object that
-// nobody has deleted. True: the request is answered.
+// A put would replace the withheld object, which nobody may have deleted. True: the request is
+// answered.
 bool refuse_over_withheld(const NodeParts& parts, RequestId request, const ObjectId& id,
                           const AttributesRef& attributes) {
   const std::optional<LocalPut> withheld = parts.puts.withheld(id);
   if (!withheld || attributes.is_replacing()) return false;
-  if (!attributes->is_exclusive && !withheld->attributes.is_kept()) return false;
+  if (withheld->attributes.is_cache()) return false;
   parts.answer(request, Outcome::kUnavailable,
                "the put cannot be decided: this node withholds an object with this id until it "
                "knows whether that was deleted; try again, or delete the id");
@@ -34,16 +34,79 @@ bool refuse_over_withheld(const NodeParts& parts, RequestId request, const Objec
 
 void CreateService::create(RequestId request, const op::Create& create) {
   parts_.counters.creates++;
-  if (refuse(request, create.attributes)) return;
-  if (refuse_over_withheld(parts_, request, create.id, create.attributes)) return;
-  if (refuse_at_limit(request, create.id)) return;
   const uint64_t now_ns = parts_.now_ns;
-  CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
-  spec.attributes = create.attributes;
-  spec.is_urgent = deadline_after_ms(now_ns, create.timeout_ms) - now_ns < 2 * kSpillPatienceNs;
-  const auto outcome = parts_.admission.submit(spec, ticket_of(request), now_ns,
-                                               deadline_after_ms(now_ns, create.timeout_ms));
-  if (outcome) on_admission(*outcome, now_ns);
+  Pending pending{
+      request,       {create.id, create.data_bytes, create.metadata_bytes, request.session},
+      now_ns,        deadline_after_ms(now_ns, create.timeout_ms),
+      create.access, create.terms.misses_fast()};
+  pending.spec.attributes = create.attributes;
+  pending.spec.is_urgent = pending.deadline_ns - now_ns < 2 * kSpillPatienceNs;
+  start(pending);
+}
+
+// The claim comes first, so that a put of a name that exists takes no memory from other objects.
+void CreateService::start(const Pending& create) {
+  const CreateSpec& spec = create.spec;
+  if (refuse(create.request, spec.attributes)) return;
+  if (refuse_over_withheld(parts_, create.request, spec.id, spec.attributes)) return;
+  if (refuse_at_limit(create.request, spec.id)) return;
+  if (parts_.cluster == nullptr || spec.attributes.is_replacing() || parts_.held_put(spec.id))
+    return submit(create);
+  if (has_rival(spec.id)) return wait(create, Pending::Wait::kRival);
+  PutClaims& claims = parts_.cluster->put_claims;
+  if (claims.has_turn(spec.id)) return submit(create);
+  wait(create, Pending::Wait::kTurn);
+  claims.claim({spec.id, spec.data_bytes, spec.metadata_bytes, spec.attributes, create.access},
+               {this, create.request, create.deadline_ns, create.misses_fast});
+}
+
+void CreateService::submit(const Pending& create) {
+  const auto outcome = parts_.admission.submit(create.spec, ticket_of(create.request),
+                                               parts_.now_ns, create.deadline_ns);
+  outcome ? answer(create, *outcome) : wait(create, Pending::Wait::kRoom);
+}
+
+// That put may yet fail, so the name does not exist.
+bool CreateService::has_rival(const ObjectId& id) const {
+  if (parts_.cluster != nullptr && parts_.cluster->put_claims.is_awaited(id)) return true;
+  const auto object = parts_.store.look_up(id);
+  return object && !object->sealed && object->creator <= kClientSessionMax;
+}
+
+[[gnu::noinline]] void CreateService::wait(const Pending& create, Pending::Wait what) {
+  if (what == Pending::Wait::kRival) {
+    if (create.misses_fast) return parts_.answer(create.request, Outcome::kExists);
+    behind_rivals_.push_back(create.request);
+    rival_timer_.wake();
+  }
+  pending_.insert_or_assign(ticket_of(create.request).tag, create).first->second.wait = what;
+}
+
+CreateService::Pending CreateService::take(RequestId request) {
+  return std::move(pending_.extract(ticket_of(request).tag).mapped());
+}
+
+// A rival that only lacks its turn ends soon, so a create outlasts it whatever its timeout.
+void CreateService::retry_behind_rivals() {
+  for (const RequestId request : std::exchange(behind_rivals_, {})) {
+    const Pending& create = pending_.at(ticket_of(request).tag);
+    const ObjectId id = create.spec.id;
+    uint64_t deadline_ns = create.deadline_ns;
+    if (parts_.cluster != nullptr && parts_.cluster->put_claims.is_awaited(id))
+      deadline_ns = std::max(deadline_ns, create.began_ns + PutClaims::kLeastNs);
+    if (!has_rival(id)) {
+      start(take(request));
+    } else if (parts_.now_ns >= deadline_ns) {
+      take(request);
+      parts_.answer(request, Outcome::kTimeout,
+                    "a client of this node is putting it, and has neither sealed nor aborted it in "
+                    "the time given; `objctl stat` names that process");
+    } else {
+      behind_rivals_.push_back(request);
+      rival_timer_.watch();
+      rival_timer_.fire_by(deadline_ns);
+    }
+  }
 }
 
 bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
@@ -86,9 +149,12 @@ CreateTicket CreateService::ticket_of(RequestId request) {
   return {this, uint64_t{request.session} << 32 | request.tag};
 }
 
-void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
-  const uint64_t key = outcome.ticket.tag;
-  const RequestId request{static_cast<SessionId>(key >> 32), static_cast<uint32_t>(key)};
+void CreateService::on_admission(const CreateOutcome& outcome, uint64_t /*now_ns*/) {
+  answer(pending_.extract(outcome.ticket.tag).mapped(), outcome);
+}
+
+void CreateService::answer(const Pending& create, const CreateOutcome& outcome) {
+  const RequestId request = create.request;
   // A drain may have begun while the create waited.
   if (outcome.result && refuse(request, {})) {
     (void)parts_.store.abort(outcome.result->ref, request.session);
@@ -96,10 +162,13 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
   }
   if (outcome.result) return parts_.answer(request, *outcome.result);
   const Error& error = outcome.result.error();
+  if (error.code == ErrorCode::kExists && has_rival(create.spec.id))
+    return wait(create, Pending::Wait::kRival);
+  if (parts_.cluster != nullptr) parts_.cluster->put_claims.give_back(create.spec.id);
   std::string detail;
   if (error.code == ErrorCode::kOutOfMemory) {
     parts_.counters.out_of_memory++;
-    if (parts_.storage != nullptr) detail = parts_.storage->why_hopeless(now_ns);
+    if (parts_.storage != nullptr) detail = parts_.storage->why_hopeless(parts_.now_ns);
     if (!detail.empty()) detail += "; ";
     detail += parts_.memory_holders();
     const std::string pool =
@@ -119,7 +188,9 @@ void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
   if (refuse_over_withheld(parts_, request, put.id, put.attributes)) return;
-  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing()) {
+  const bool is_claimed = parts_.cluster != nullptr && !put.attributes.is_replacing() &&
+                          parts_.cluster->put_claims.is_awaited(put.id);
+  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing() || is_claimed) {
     return parts_.answer(request, Outcome::kNoRoom);
   }
   if (refuse_at_limit(request, put.id)) return;
@@ -127,39 +198,60 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   spec.attributes = put.attributes;
   const auto created = parts_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);
   if (!created) {
-    const bool no_room = created.error().code == ErrorCode::kOutOfMemory;
-    return parts_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
+    const ErrorCode code = created.error().code;
+    const bool must_wait =
+        code == ErrorCode::kOutOfMemory || (code == ErrorCode::kExists && has_rival(put.id));
+    return parts_.answer(request, must_wait ? Outcome::kNoRoom : outcome_of(created.error()));
   }
   const uint64_t block_start = uint64_t{put.staging_block} * session::kStagingBlockBytes;
   std::memcpy(parts_.arena.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
   parts_.counters.puts++;
-  parts_.put_service->add({request, created->ref, deadline_after_ms(parts_.now_ns, put.timeout_ms),
-                           put.terms, put.access});
+  parts_.put_service->add({request, created->ref, parts_.now_ns,
+                           deadline_after_ms(parts_.now_ns, put.timeout_ms), put.terms,
+                           put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   parts_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   parts_.admission.wake();
-  parts_.put_service->add({request, seal.ref, deadline_after_ms(parts_.now_ns, seal.timeout_ms),
-                           seal.terms, seal.access});
+  parts_.put_service->add({request, seal.ref, parts_.now_ns,
+                           deadline_after_ms(parts_.now_ns, seal.timeout_ms), seal.terms,
+                           seal.access});
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
   parts_.counters.aborts++;
+  const auto object = parts_.cluster != nullptr ? parts_.store.look(abort.ref) : std::nullopt;
+  if (object && object->creator == request.session)
+    parts_.cluster->put_claims.give_back(object->placement.id);
   parts_.admission.wake();
   parts_.answer(request, parts_.store.abort(abort.ref, request.session));
 }
 
+void CreateService::forget(const Pending& create) {
+  switch (create.wait) {
+    case Pending::Wait::kRival: std::erase(behind_rivals_, create.request); break;
+    case Pending::Wait::kTurn: parts_.cluster->put_claims.cancel(create.spec.id); break;
+    case Pending::Wait::kRoom: parts_.admission.cancel(ticket_of(create.request)); break;
+  }
+}
+
 bool CreateService::cancel(RequestId request) {
-  if (!parts_.admission.cancel(ticket_of(request))) return false;
+  if (!pending_.contains(ticket_of(request).tag)) return false;
+  forget(take(request));
   parts_.admission.wake();  // the creates behind it may fit
   return true;
 }
 
 void CreateService::end_session(SessionId session) {
   parts_.admission.cancel_session(session);
+  auto next = pending_.lower_bound(ticket_of({session, 0}).tag);
+  for (; next != pending_.end() && next->second.request.session == session;
+       next = pending_.erase(next)) {
+    if (next->second.wait != Pending::Wait::kRoom) forget(next->second);
+  }
   parts_.store.reaper().end_session(session);
   parts_.admission.wake();
 }

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "node/base/operation.hh"
 #include "node/get/get_service.hh"
 #include "node/put/memory_governor.hh"
+#include "node/put/put_claims.hh"
 
 namespace obj {
 
@@ -21,7 +23,7 @@ namespace obj {
 // ticket's listener: this class for a client, PullDriver for a pull, Restorer for a restore.
 //
 // Threads: the reactor thread.
-class CreateService : private AdmissionListener {
+class CreateService : private AdmissionListener, private Claimant {
  public:
   CreateService(NodeParts& parts, Readers& readers) : parts_(parts), readers_(readers) {}
 
@@ -54,10 +56,40 @@ class CreateService : private AdmissionListener {
   // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
   static constexpr uint64_t kRescanNs = 10'000'000;
 
+  // A create without an answer.
+  struct Pending {
+    enum class Wait : uint8_t {
+      kRival,  // another client of this node is putting the name
+      kTurn,
+      kRoom,
+    };
+
+    RequestId request;
+    CreateSpec spec;
+    uint64_t began_ns;
+    uint64_t deadline_ns;
+    Access access;
+    bool misses_fast;
+    Wait wait = Wait::kRoom;
+  };
+
+  void start(const Pending& create);
+  void submit(const Pending& create);
+  [[nodiscard]] bool has_rival(const ObjectId& id) const;
+  void wait(const Pending& create, Pending::Wait what);
+  void retry_behind_rivals();
+  Pending take(RequestId request);
+  void forget(const Pending& create);
+  // Claimant.
+  void on_granted(RequestId request, const ObjectId& /*id*/) override { submit(take(request)); }
+  void on_refused(RequestId request, const ObjectId& /*id*/) override { take(request); }
+  void on_overtaken(RequestId request, const ObjectId& /*id*/) override { start(take(request)); }
+
   // These return true if this node cannot take such a put. They have then answered the request.
   bool refuse_at_limit(RequestId request, const ObjectId& id);
   bool refuse(RequestId request, const AttributesRef& attributes);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
+  void answer(const Pending& create, const CreateOutcome& outcome);
   CreateTicket ticket_of(RequestId request);
   void deliver_outcomes();
   void handle_no_room();
@@ -67,6 +99,9 @@ class CreateService : private AdmissionListener {
   MemoryGovernor governor_{parts_};
   Readers& readers_;
   Timer alarm_{parts_.timers};
+  std::map<uint64_t, Pending> pending_;   // by the tag of its ticket
+  std::vector<RequestId> behind_rivals_;  // the earliest first
+  Timer rival_timer_{parts_.timers, [this](uint64_t /*now_ns*/) { retry_behind_rivals(); }};
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

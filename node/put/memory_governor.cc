@@ -65,7 +65,7 @@ void MemoryGovernor::measure_if_due(uint64_t objects) {
   log::remind(log::Level::kWarn, "memory_limit_reached",
               {{"limit", size_text(limit_->limit_bytes())},
                {"objects", objects},
-               {"note", "objd evicts objects that it may drop, and then refuses puts"},
+               {"note", "objd evicts cache objects and pulled copies, and then refuses puts"},
                {"mend", "raise memory_limit, or lower object_store_memory"}});
 }
 
@@ -124,11 +124,9 @@ bool MemoryGovernor::on_topic_message(size_t directory, std::span<const std::byt
 }
 
 void MemoryGovernor::answer(size_t directory) {
-  const auto age_ns = [this](bool is_cache_only) {
-    const Coldest coldest = find_coldest(is_cache_only, UINT64_MAX, 1);
-    return coldest.is_hidden ? 0 : coldest.age_ns.value_or(0);
-  };
-  const ByteWriter message = encode_record(directory::RoomAnswer{age_ns(true), age_ns(false)});
+  const Coldest coldest = find_coldest(UINT64_MAX, 1);
+  const uint64_t age_ns = coldest.is_hidden ? 0 : coldest.age_ns.value_or(0);
+  const ByteWriter message = encode_record(directory::RoomAnswer{age_ns});
   parts_.cluster->directory.send(directory, directory::Topic::kRoom, message.bytes());
 }
 
@@ -149,7 +147,7 @@ bool MemoryGovernor::evict_for_directory(uint64_t count_max) {
   Storage* const storage = parts_.storage;
   uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(count_max, age_ns_min_) : 0;
   if (evicted == 0) {
-    const Coldest coldest = find_coldest(is_for_cache_only_, age_ns_min_, count_max);
+    const Coldest coldest = find_coldest(age_ns_min_, count_max);
     if (coldest.is_hidden) return coldest.age_ns >= age_ns_min_ && evict();
     if (coldest.victims.empty()) return false;
     parts_.store.room().evict(coldest.victims);
@@ -160,9 +158,8 @@ bool MemoryGovernor::evict_for_directory(uint64_t count_max) {
   return true;
 }
 
-// Pulled copies count as cache objects. A node with storage never drops others.
-MemoryGovernor::Coldest MemoryGovernor::find_coldest(bool is_cache_only, uint64_t age_ns_min,
-                                                     uint64_t count_max) {
+// Pulled copies count as cache objects. On a node with storage, kept objects lie among them.
+MemoryGovernor::Coldest MemoryGovernor::find_coldest(uint64_t age_ns_min, uint64_t count_max) {
   constexpr uint64_t kLooksMax = 1 << 16;  // a few milliseconds
   constexpr uint64_t kCandidatesMax = 16 * uint64_t{kGovernorBatch};
   ObjectStore& store = parts_.store;
@@ -179,8 +176,7 @@ MemoryGovernor::Coldest MemoryGovernor::find_coldest(bool is_cache_only, uint64_
     const uint64_t age_ns = store.uses().age_ns(each.ref).value_or(0);
     if (++looks == kLooksMax && !found.age_ns) found = {.age_ns = age_ns, .is_hidden = true};
     const bool is_cache = each.role == CopyRole::kSecondary || each.attributes.is_cache();
-    if (!is_cache && (is_cache_only || storage != nullptr)) return storage != nullptr;
-    if (cold.is_pinned) return true;
+    if (!is_cache || cold.is_pinned) return true;
     found.age_ns = std::max(found.age_ns.value_or(0), age_ns);
     if (age_ns >= age_ns_min) found.victims.push_back(each.ref);
     return found.victims.size() < count_max && ++candidates < kCandidatesMax;
@@ -191,9 +187,8 @@ MemoryGovernor::Coldest MemoryGovernor::find_coldest(bool is_cache_only, uint64_
 // The number of objects that this node may have until the next notice.
 uint64_t MemoryGovernor::allowed_by(const directory::RoomNotice& notice) {
   const uint64_t count = objects();
-  is_for_cache_only_ = notice.cache_age_ns.has_value();
-  age_ns_min_ = notice.cache_age_ns.value_or(notice.age_ns);
-  const std::optional<uint64_t> age_ns = find_coldest(is_for_cache_only_, age_ns_min_, 1).age_ns;
+  age_ns_min_ = notice.age_ns;
+  const std::optional<uint64_t> age_ns = find_coldest(age_ns_min_, 1).age_ns;
   if (age_ns >= age_ns_min_) {
     return count - std::min(count, std::max<uint64_t>(count / kNoticeShare + 1, notice.quota));
   }

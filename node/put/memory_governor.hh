@@ -71,7 +71,7 @@ class MemoryGovernor : private directory::TopicListener {
     bool is_hidden = false;  // behind too many stored objects, of which the age is that of the last
   };
 
-  [[nodiscard]] Coldest find_coldest(bool is_cache_only, uint64_t age_ns_min, uint64_t count_max);
+  [[nodiscard]] Coldest find_coldest(uint64_t age_ns_min, uint64_t count_max);
   [[nodiscard]] uint64_t allowed_by(const directory::RoomNotice& notice);
   void answer(size_t directory);
   bool evict_for_directory(uint64_t count_max);
@@ -88,8 +88,7 @@ class MemoryGovernor : private directory::TopicListener {
   NodeParts& parts_;
   MemoryLimit* limit_ = nullptr;
   Headroom headroom_{nullptr};
-  bool is_for_cache_only_ = false;          // the last notice
-  uint64_t age_ns_min_ = 0;                 // of the objects that go for it
+  uint64_t age_ns_min_ = 0;                 // of the objects that go for the last notice
   std::map<size_t, Notice> notices_;        // by directory; none has Pressure::kNone
   uint64_t directory_allows_ = UINT64_MAX;  // objects on this node
   bool is_directory_full_ = false;

@@ -17,7 +17,7 @@ OpenPut& OpenPuts::add(const FilledPut& filled, const Placement& object, OpenPut
   check_ns_ = std::min(check_ns_, parts_.now_ns + kCheckEveryNs);
   timer_.fire_by(check_ns_);
   const OpenPut::Key key(object.id, ++last_number_);
-  const uint64_t deadline_ns = std::max(filled.deadline_ns, parts_.now_ns + kLeastNs);
+  const uint64_t deadline_ns = std::max(filled.deadline_ns, filled.filled_ns + kLeastNs);
   return puts_[key] = {key, filled, object, stage, deadline_ns, filled.deadline_ns};
 }
 
@@ -103,14 +103,6 @@ std::optional<PutFailure> OpenPuts::overdue(const OpenPut& put) const {
   const uint32_t replicas = put.object.attributes->replicas;
   const std::string why =
       parts_.cluster != nullptr ? parts_.cluster->replication.why_no_leader() : "";
-  if (put.stage == OpenPut::Stage::kReporting && put.is_hidden && why.empty()) {
-    return PutFailure{Outcome::kExists, "another node has a put of this id, and may be silent"};
-  }
-  if (put.stage == OpenPut::Stage::kReporting) {
-    return PutFailure{Outcome::kUnavailable,
-                      "other nodes cannot find it, because " +
-                          (why.empty() ? "the leader has not confirmed its report" : why)};
-  }
   if (!why.empty() && (replicas > 1 || put.is_replacing())) {
     return PutFailure{Outcome::kUnavailable, (replicas > 1 ? "its replicas need a leader, but "
                                                            : "the replace needs a leader, but ") +

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/put/open_puts.hh -- the one record of each put that is filled and has not ended.
+// node/put/open_puts.hh -- the one record of each put that waits for copies, and of each replace.
 //
-//   plain, exclusive   [claim] --> seal --> copies --> report or opening --> [supersede] --> answer
-//                                             '-- failure --> removal of the put --> answer
+//   sealed             copies --> answer
+//                        '-- failure --> removal of the put --> answer
 //   replacing          line --> claim --> [copies --> commit] --> publish --> removal of the older
 //                                 ^-----------'---------'  refused                  puts --> answer
 #pragma once
@@ -32,7 +32,8 @@ struct PutNews {
 // A put whose bytes are in place, and whose request is not answered yet.
 struct FilledPut {
   RequestId request;
-  ObjectRef ref;         // unsealed; that of a seal comes from the client, and is not checked yet
+  ObjectRef ref;  // unsealed; that of a seal comes from the client, and is not checked yet
+  uint64_t filled_ns;
   uint64_t deadline_ns;  // for other nodes; libobj waits 10 s longer
   session::PutTerms terms{};
   Access access{};
@@ -50,11 +51,8 @@ struct OpenPut {
     kInLine,  // behind this node's earlier replaces of the id
     kClaiming,
     kCopying,
-    kCommitting,   // only the leader knows whether it has taken effect
-    kOpening,      // until the leader's flushes ask this node again
-    kReporting,    // until other nodes find it
-    kSuperseding,  // until the leader has made a lost put give way
-    kRemoving,     // the older puts, or else the put itself, which has failed
+    kCommitting,  // only the leader knows whether it has taken effect
+    kRemoving,    // the older puts, or else the put itself, which has failed
   };
   using Key = std::pair<ObjectId, uint64_t>;  // the later put has the greater number
 
@@ -78,22 +76,18 @@ struct OpenPut {
   bool is_cancelled = false;
   bool is_deleted = false;
   bool is_removal_open = false;
-  bool is_hidden = false;  // the leader has said so
-  // A visible put that may be hidden is looked up at this time. kForeverNs: that is under way.
-  std::optional<uint64_t> look_up_ns{};
   bool is_answered = false;  // it could not wait any longer, and goes on without its client
 
-  uint32_t lost = 0;             // exclusive: see ClaimAnswer
-  bool is_leaders = false;       // replacing: the leader commits it, and not this node
-  bool has_lost_leader = false;  // replacing: after it was published
-  Version later = 0;             // conditional: a newer put that this node showed at the call
+  bool is_over_loss = false;               // the name had a lost put
+  bool is_leaders = false;                 // replacing: the leader commits it, and not this node
+  bool has_lost_leader = false;            // replacing: after it was published
   directory::deletes::OwnCopy replaced{};  // replacing: what this node had of the id
 };
 
 // Threads: the reactor thread.
 class OpenPuts {
  public:
-  // Copying and writing get this long whatever the put's timeout. It covers a new directory's grace
+  // A filled put gets this long whatever its timeout. It covers a new directory's grace
   // period and the time for which the reconciler retries.
   static constexpr uint64_t kLeastNs = 6'000'000'000;
   // With kLeastNs this stays below the 10 s that libobj waits beyond a put's deadline.

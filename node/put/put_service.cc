@@ -10,25 +10,11 @@
 #include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/get/get_service.hh"
-#include "node/members/membership.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
 
 using session::Outcome;
-
-namespace {
-
-// A sealed visible put that no claim and no replica has checked against other puts of its id.
-bool must_be_shown(const OpenPut& put) {
-  using enum OpenPut::Stage;
-  const Attributes& attributes = *put.object.attributes;
-  return (put.stage == kCopying || put.stage == kReporting) && !put.is_deleted &&
-         put.filled.terms.is_visible() && attributes.replicas == 1 && !attributes.is_exclusive &&
-         !attributes.is_replacing && attributes.retention != Retention::kCache;
-}
-
-}  // namespace
 
 void PutService::on_admitted() {
   puts_.for_each([this](const OpenPut& put) {
@@ -37,108 +23,121 @@ void PutService::on_admitted() {
   });
 }
 
-void PutService::on_opened() {
-  puts_.for_each([this](OpenPut& put) {
-    if (put.stage == Stage::kOpening) succeed(put);
-  });
-}
-
-inline bool PutService::is_closed() const {
-  return parts_.cluster != nullptr && parts_.cluster->membership.is_closed();
-}
-
 // ---- up to the seal -----------------------------------------------------------------------------
 
 void PutService::add(const FilledPut& filled) {
-  const SessionId session = filled.request.session;
   if (may_have_staged_) {
-    const auto staged = parts_.store.staged().find(filled.ref, session);
+    const auto staged = parts_.store.staged().find(filled.ref, filled.request.session);
     if (staged) return replacer_.add(filled, *staged);
   }
-  const bool is_exclusive =
-      parts_.cluster != nullptr && parts_.store.is_exclusive(filled.ref, session);
-  if (is_exclusive || is_given_away(filled)) return claim(filled, is_exclusive);
-  seal(filled);
+  // A node that is alone has every turn.
+  parts_.cluster != nullptr ? claim(filled) : seal(filled, false);
 }
 
-// This node has handed an earlier put of the id to another node, so the put may have to fail as it
-// would if that were still here.
-bool PutService::is_given_away(const FilledPut& filled) const {
-  if (parts_.cluster == nullptr || parts_.cluster->replication.giver().given_ids().empty())
-    return false;
+[[gnu::noinline]] void PutService::claim(const FilledPut& filled) {
   const auto object = parts_.store.look(filled.ref);
-  if (!object || object->creator != filled.request.session) return false;
-  // A client waits for the seal of a plain put without a deadline, and cannot cancel it.
-  const AttributesRef& attributes = object->placement.attributes;
-  return attributes && parts_.cluster->replication.has_given(object->placement.id) &&
-         attributes != AttributesRef::of_owner(attributes->owner);
+  // The store refuses such a seal.
+  if (!object || object->creator != filled.request.session) return seal(filled, false);
+  const Placement& put = object->placement;
+  PutClaims& claims = parts_.cluster->put_claims;
+  if (claims.has_turn(put.id)) return seal_in_turn(filled, put.id);
+  claims.claim({put.id, put.data_bytes, put.metadata_bytes, put.attributes, filled.access},
+               {this, filled.request, filled.deadline_ns, filled.terms.misses_fast()});
+  claiming_[put.id] = {filled, put.attributes->scope, put.data_bytes + put.metadata_bytes};
 }
 
-// Asks the leader whether another node has the id. Only an exclusive put fails without an answer.
-void PutService::claim(const FilledPut& filled, bool is_exclusive) {
-  const OpenPut& put =
-      puts_.add(filled, parts_.store.look(filled.ref).value().placement, Stage::kClaiming);
-  parts_.cluster->exclusive_puts.claim(
-      {.id = put.id()}, is_exclusive ? filled.deadline_ns : parts_.now_ns, parts_.now_ns,
-      [this, key = put.key, is_exclusive](const ClaimAnswer& answer) {
-        const OpenPut* const claiming = puts_.find(key);
-        return claiming != nullptr ? on_claimed(*claiming, is_exclusive, answer) : 0;
-      });
+void PutService::on_granted(RequestId /*request*/, const ObjectId& id) {
+  if (parts_.cluster->replication.is_closed()) {
+    return fail_claiming(id, {Outcome::kUnavailable, "this node is stopping: use another node"});
+  }
+  if (const auto claiming = extract(claiming_, id)) seal_in_turn(claiming->filled, id);
+  parts_.admission.wake();  // the object can be evicted or spilled from now on
 }
 
-Version PutService::on_claimed(const OpenPut& put, bool is_exclusive, const ClaimAnswer& answer) {
-  const FilledPut filled = put.filled;
-  const ObjectId id = put.id();
-  puts_.erase(put);
+void PutService::on_refused(RequestId request, const ObjectId& id) {
+  if (const auto claiming = extract(claiming_, id))
+    (void)parts_.store.abort(claiming->filled.ref, request.session);
   parts_.admission.wake();
-  if (answer.grant && is_exclusive) return seal(filled, answer.lost);
-  const bool exists = !answer.grant && answer.grant.error().code == ErrorCode::kExists;
-  if (exists || is_exclusive) {
-    (void)parts_.store.abort(filled.ref, filled.request.session);
-    parts_.answer(filled.request, exists ? Outcome::kExists : Outcome::kUnavailable, answer.why);
-    return 0;
-  }
-  if (answer.grant) parts_.cluster->replication.giver().forget_given(id);
-  seal(filled);
-  return 0;  // a plain put supersedes nothing
+  end_cache_puts(request.session);
 }
 
-// Returns the object's version, or 0 if the seal has failed. One durable copy needs no directory.
-Version PutService::seal(const FilledPut& filled, uint32_t lost) {
-  if (parts_.cluster != nullptr) {
-    // A pending version moves the clock by 8 us. A batch of visible puts would run ahead of the
-    // time, and lose to puts that follow its answer. So those get none.
-    const auto object = may_have_pending_ ? parts_.store.look(filled.ref) : std::nullopt;
-    const bool is_pending = object && must_wait(object->placement.attributes, {});
-    parts_.cluster->replication.set_version_apart(is_pending);
+// Its client has sealed the object twice, or has aborted it.
+void PutService::on_overtaken(RequestId request, const ObjectId& /*id*/) {
+  parts_.answer(request, Outcome::kCancelled);
+}
+
+void PutService::fail_claiming(const ObjectId& id, const PutFailure& failure) {
+  const RequestId request = claiming_.at(id).filled.request;
+  parts_.cluster->put_claims.cancel(id);
+  parts_.cluster->put_claims.give_back(id);
+  on_refused(request, id);
+  parts_.answer(request, failure.outcome, failure.why);
+}
+
+std::vector<ObjectId> PutService::find_claiming(
+    const std::function<bool(const Claiming&)>& matches) const {
+  std::vector<ObjectId> ids;
+  if (claiming_.empty()) return ids;
+  for (const auto& [id, claiming] : claiming_) {
+    if (matches(claiming)) ids.push_back(id);
   }
+  return ids;
+}
+
+std::optional<ObjectId> PutService::find_claiming(RequestId request) const {
+  const auto ids =
+      find_claiming([request](const Claiming& each) { return each.filled.request == request; });
+  return ids.empty() ? std::nullopt : std::optional(ids.front());
+}
+
+uint64_t PutService::unpublished_bytes(ScopeId scope) const {
+  uint64_t bytes = puts_.unpublished_bytes(scope);
+  for (const auto& [id, claiming] : claiming_)
+    bytes += claiming.scope == scope ? claiming.bytes : 0;
+  return bytes;
+}
+
+void PutService::on_scope_ended(ScopeId scope) {
+  for (const ObjectId& id :
+       find_claiming([scope](const Claiming& each) { return each.scope == scope; })) {
+    fail_claiming(id, {Outcome::kNotFound, "its scope has ended during the put"});
+  }
+}
+
+void PutService::seal_in_turn(const FilledPut& filled, const ObjectId& id) {
+  // A pending version moves the clock by 8 us, so a put that is final at its seal gets none.
+  const auto object = may_have_pending_ ? parts_.store.look(filled.ref) : std::nullopt;
+  parts_.cluster->replication.set_version_apart(object &&
+                                                needs_copies(object->placement.attributes));
+  seal(filled, parts_.cluster->put_claims.use_turn(id));
+  end_cache_puts(filled.request.session);
+}
+
+// The reports of a batch of cache objects share one message.
+void PutService::end_cache_puts(SessionId session) const {
+  if (!parts_.store.is_creating_cache(session)) parts_.cluster->directory.end_cache_puts();
+}
+
+void PutService::seal(const FilledPut& filled, bool is_over_loss) {
   const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
-  if (!sealed) {
-    parts_.answer(filled.request, outcome_of(sealed.error()));
-    return 0;
-  }
+  if (!sealed) return parts_.answer(filled.request, outcome_of(sealed.error()));
   parts_.gets->on_sealed(*sealed);
-  if (sealed->attributes.is_cache() && parts_.cluster != nullptr &&
-      !parts_.store.is_creating_cache(filled.request.session))
-    parts_.cluster->directory.end_cache_puts();
-  if (must_wait(sealed->attributes, filled.terms)) {
-    make_copies(puts_.add(filled, *sealed, Stage::kCopying), lost);
-  } else if (is_closed()) {
-    await_opening(puts_.add(filled, *sealed, Stage::kOpening));
-  } else {
-    parts_.answer(filled.request, *sealed);
+  if (needs_copies(sealed->attributes)) {
+    OpenPut& put = puts_.add(filled, *sealed, Stage::kCopying);
+    put.is_over_loss = is_over_loss;
+    return make_copies(put);
   }
-  return sealed->version;
+  if (is_over_loss) parts_.cluster->put_claims.note_standing({sealed->id, sealed->version});
+  parts_.answer(filled.request, *sealed);
 }
 
 // ---- after the seal -----------------------------------------------------------------------------
 
-[[gnu::noinline]] void PutService::make_copies(OpenPut& put, uint32_t lost) {
-  put.lost = lost;
+// One durable copy needs no directory.
+[[gnu::noinline]] void PutService::make_copies(OpenPut& put) {
   put.object.origin = parts_.puts.origin_of(put.object);
   put.awaits_replicas = put.object.attributes->replicas > 1;
   if (put.awaits_replicas) return parts_.cluster->replication.replicate(put.object, false);
-  if (!put.object.attributes.is_durable()) return on_copied(put, {});
   parts_.storage->spiller().request(
       put.id(), [this, key = put.key](const Result<void>& result, const std::string& why) {
         OpenPut* const stored = puts_.find(key, Stage::kCopying);
@@ -158,11 +157,12 @@ bool PutService::is_here(const OpenPut& put) const {
 }
 
 // The answer waits for the timer, because the caller may be walking over a scope's objects.
-void PutService::on_deleted(const ObjectId& id) {
+void PutService::on_deleted(const ObjectId& id, bool is_replaced) {
+  if (is_replaced && is_claiming(id) && !parts_.store.look(claiming_.at(id).filled.ref))
+    fail_claiming(id, {Outcome::kExists});
   const auto is_gone = [this](const OpenPut& put) {
-    const bool is_waiting = put.stage == Stage::kCopying || put.stage == Stage::kReporting;
-    return is_waiting && !put.is_replacing() && !put.is_deleted && !is_here(put) &&
-           !parts_.is_withheld(put.id());
+    return put.stage == Stage::kCopying && !put.is_replacing() && !put.is_deleted &&
+           !is_here(put) && !parts_.is_withheld(put.id());
   };
   while (OpenPut* const put = puts_.find(id, is_gone)) put->is_deleted = true;
 }
@@ -177,117 +177,43 @@ void PutService::on_news(const ObjectId& id, uint32_t origin, const PutNews& new
   put->is_replacing() ? replacer_.on_copied(*put, *end) : on_copied(*put, *end);
 }
 
-// The reconciler has waited for the report itself. An object that is not kept may have been evicted
-// by the time that other nodes find it, as after any put.
 void PutService::on_copied(OpenPut& put, const PutFailure& end) {
-  const Attributes& attributes = *put.object.attributes;
   if (put.is_deleted || put.is_cancelled) return;
   if (end.outcome != Outcome::kOk) return fail(put, end);
-  if (needs_copies(put.object.attributes) && !is_here(put)) {
-    return fail(put,
-                {Outcome::kUnavailable, "this node lost its copy during the put (see its log)"});
-  }
-  // The journal may still count a record as one that the leader has not heard of.
-  const bool must_confirm = attributes.replicas > 1
-                                ? attributes.is_durable
-                                : put.filled.terms.is_visible() || attributes.is_exclusive;
-  if (!must_confirm && attributes.replicas == 1 && is_closed()) return await_opening(put);
-  if (!must_confirm || parts_.cluster == nullptr) return succeed(put);
-  put.stage = Stage::kReporting;
-  confirm(put);
-}
-
-// The put has succeeded, so no deadline, cancel or delete changes its answer.
-[[gnu::noinline]] void PutService::await_opening(OpenPut& put) {
-  put.stage = Stage::kOpening;
-  parts_.cluster->membership.open();
-}
-
-void PutService::confirm(OpenPut& put) {
-  parts_.cluster->membership.when_confirmed([this, key = put.key] {
-    OpenPut* const reported = puts_.find(key, Stage::kReporting);
-    if (reported == nullptr || reported->is_cancelled || reported->look_up_ns) return;
-    if (!must_be_shown(*reported) || !parts_.cluster->replication.is_leader_gathering()) {
-      return succeed(*reported);
-    }
-    reported->look_up_ns = 0;
-  });
-}
-
-// The other put may have just ended with its scope or TTL, and the report of that be on its way. So
-// a later lookup decides.
-bool PutService::on_conflict(const ObjectId& id) {
-  constexpr uint64_t kReportNs = 50'000'000;
-  OpenPut* const put = puts_.find(id, must_be_shown);
-  if (put != nullptr && !put->look_up_ns) put->look_up_ns = parts_.now_ns + kReportNs;
-  if (put != nullptr) put->is_hidden = true;
-  return put != nullptr;
+  if (is_here(put)) return succeed(put);
+  fail(put, {Outcome::kUnavailable, "this node lost its copy during the put (see its log)"});
 }
 
 bool PutService::fail_hidden(const directory::PutName& hidden) {
   OpenPut* const put = puts_.find(hidden.id, [&](const OpenPut& each) {
-    const bool is_waiting = each.stage == Stage::kCopying || each.stage == Stage::kReporting;
-    return is_waiting && !each.is_replacing() && each.object.version == hidden.version;
+    return each.stage == Stage::kCopying && !each.is_replacing() && each.name() == hidden;
   });
   if (put != nullptr) fail(*put, {Outcome::kExists, "another node has a put of this id"});
   return put != nullptr;
 }
 
-void PutService::look_up(OpenPut& put) {
-  directory::DirectoryClient& directory = parts_.cluster->directory;
-  const Replication& leader = parts_.cluster->replication;
-  if (!leader.is_connected() || leader.is_leader_gathering() || directory.is_deleting(put.id()))
-    return;
-  const auto done = [this, key = put.key](const Result<directory::Located>& shown) {
-    OpenPut* const hidden = puts_.find(key, Stage::kReporting);
-    if (hidden == nullptr || hidden->is_deleted) return;
-    hidden->look_up_ns = 0;
-    // While the other put's holder is silent, this one may yet be shown.
-    if (shown ? shown->copies.empty() : shown.error().code != ErrorCode::kNotFound) return;
-    if (shown && shown->shape.origin != hidden->object.origin) {
-      return fail(*hidden, {Outcome::kExists, "another node has a put of this id"});
-    }
-    hidden->look_up_ns.reset();
-    confirm(*hidden);
-  };
-  if (directory.lookup(put.id(), parts_.now_ns + directory::kQueryTimeoutNs, done)) {
-    put.look_up_ns = kForeverNs;
-  }
-}
-
 void PutService::check(OpenPut& put) {
-  const bool is_late = parts_.now_ns >= put.deadline_ns;
-  if (put.stage == Stage::kCopying || put.stage == Stage::kReporting) {
+  if (put.stage == Stage::kCopying) {
     if (put.is_deleted) return succeed(put);
-    if (auto failure = puts_.overdue(put)) return fail(put, std::move(*failure));
-    const bool is_due = parts_.now_ns >= put.look_up_ns.value_or(kForeverNs);
-    if (is_due && put.stage == Stage::kReporting) look_up(put);
-  } else if (put.stage == Stage::kSuperseding && is_late) {
-    finish(put.key);  // the put stands, since the leader may have acted
-  } else if (put.stage == Stage::kRemoving) {
-    remove_elsewhere(put);
-    if (!is_late) return;
-    puts_.doubt(
-        put, {put.failure.outcome,
-              put.failure.why + "; other nodes may have copies until this one reaches the leader"});
+    if (auto failure = puts_.overdue(put)) fail(put, std::move(*failure));
+    return;
   }
+  remove_elsewhere(put);
+  if (parts_.now_ns < put.deadline_ns) return;
+  puts_.doubt(
+      put, {put.failure.outcome,
+            put.failure.why + "; other nodes may have copies until this one reaches the leader"});
 }
 
 // ---- ends ---------------------------------------------------------------------------------------
 
+// Had the lost put been removed sooner, a failure would have left neither.
 void PutService::succeed(OpenPut& put) {
-  if (parts_.cluster == nullptr) {
-    put.failure = {};
-    return finish(put.key);
-  }
   if (std::exchange(put.awaits_replicas, false))
     parts_.cluster->replication.replicate(put.object, true);
+  if (put.is_over_loss) parts_.cluster->put_claims.note_standing(put.name());
   put.failure = {};
-  if (put.lost == 0) return finish(put.key);
-  put.stage = Stage::kSuperseding;
-  put.deadline_ns = parts_.now_ns + OpenPuts::kRemovalNs;
-  parts_.cluster->exclusive_puts.supersede(put.name(), put.lost,
-                                           [this, key = put.key] { finish(key); });
+  finish(put.key);
 }
 
 void PutService::fail(OpenPut& put, PutFailure failure) {
@@ -319,28 +245,46 @@ void PutService::finish(const OpenPut::Key& key) {
 }
 
 void PutService::cancel(RequestId request) {
+  if (const auto id = find_claiming(request)) return fail_claiming(*id, {Outcome::kCancelled});
   OpenPut* const put = puts_.find(request);
   if (put == nullptr) return;
   put->is_cancelled = true;
   put->deadline_ns = std::min(put->deadline_ns, parts_.now_ns + OpenPuts::kRemovalNs);
-  if (put->is_replacing()) return replacer_.check(*put);
-  if (put->stage != Stage::kClaiming) return puts_.check_soon(*put);
-  (void)parts_.store.abort(put->filled.ref, request.session);
-  parts_.admission.wake();
-  put->failure = {Outcome::kCancelled};
-  finish(put->key);
+  put->is_replacing() ? replacer_.check(*put) : puts_.check_soon(*put);
+}
+
+bool PutService::can_repeat(RequestId request) {
+  const OpenPut* const put = puts_.find(request);
+  return put != nullptr ? put->object.version == 0 : find_claiming(request).has_value();
+}
+
+void PutService::take_back(RequestId request, bool is_inline) {
+  std::optional<ObjectRef> ref;
+  if (OpenPut* const put = puts_.find(request)) {
+    ref = put->filled.ref;
+    replacer_.end(*put);
+  } else if (const auto id = find_claiming(request)) {
+    ref = claiming_.at(*id).filled.ref;
+    claiming_.erase(*id);
+    parts_.cluster->put_claims.cancel(*id);
+  }
+  if (!ref) return;
+  if (is_inline) (void)parts_.store.abort(*ref, request.session);
+  parts_.answer(request, Outcome::kCancelled);
 }
 
 void PutService::end_session(SessionId session) {
+  for (const ObjectId& id : find_claiming(
+           [session](const Claiming& each) { return each.filled.request.session == session; })) {
+    claiming_.erase(id);
+    parts_.cluster->put_claims.cancel(id);
+  }
   puts_.for_each([&](OpenPut& put) {
     if (put.filled.request.session != session) return;
     put.shortage_ends_ns = 0;
-    if (put.is_replacing()) {
-      put.is_cancelled = put.is_answered = true;
-      replacer_.check(put);
-    } else if (put.stage == Stage::kClaiming) {
-      puts_.erase(put);
-    }
+    if (!put.is_replacing()) return;
+    put.is_cancelled = put.is_answered = true;
+    replacer_.check(put);
   });
 }
 

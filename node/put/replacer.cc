@@ -5,11 +5,9 @@
 #include <functional>
 #include <utility>
 
-#include "base/log.hh"
 #include "node/delete/delete_agent.hh"
 #include "node/delete/object_deleter.hh"
 #include "node/members/membership.hh"
-#include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {
@@ -43,7 +41,6 @@ OpenPut* Replacer::first_in_line(const ObjectId& id) {
 
 void Replacer::add(const FilledPut& filled, const Placement& object) {
   OpenPut& put = puts_.add(filled, object, Stage::kInLine);
-  put.later = later_put(put);
   if (first_in_line(object.id) == &put) claim(put);
 }
 
@@ -53,9 +50,8 @@ void Replacer::claim(OpenPut& put) {
     on_claimed(put, {});
     return;
   }
-  parts_.cluster->exclusive_puts.claim(
+  parts_.cluster->replace_claims.claim(
       {.id = put.id(),
-       .is_replacing = true,
        .if_version = put.filled.terms.condition(),
        .access = put.filled.access,
        .is_staged = needs_copies(put.object.attributes)},
@@ -82,12 +78,13 @@ Version Replacer::on_claimed(OpenPut& put, const ClaimAnswer& answer) {
                         "taken effect: read the value"});
     }
     correct_own_copy(put, answer);
-    const bool exists = answer.grant.error().code == ErrorCode::kExists;
-    failure = {exists ? Outcome::kExists : Outcome::kUnavailable, answer.why};
+    const ErrorCode code = answer.grant.error().code;
+    failure = {Outcome::kUnavailable, answer.why};
+    if (code == ErrorCode::kExists) failure->outcome = Outcome::kExists;
+    if (code == ErrorCode::kNotFound) failure->outcome = Outcome::kLost;
   } else {
     put.is_answered = !parts_.permits(filled.request, filled.access, "replace", put.id());
     failure = objection(put);
-    if (!failure && !put.is_answered) failure = hide_later_put(put, answer);
   }
   if (!failure && !put.is_answered) return stage(put, answer);
   fail(put, failure.value_or(PutFailure{}));
@@ -99,51 +96,7 @@ void Replacer::correct_own_copy(const OpenPut& put, const ClaimAnswer& answer) {
   const Version own = parts_.deleter->own_copy(put.id()).put;
   if (answer.shown == 0 || own == 0 || own != put.filled.terms.condition()) return;
   if (answer.is_replaced) return parts_.deleter->delete_older({put.id(), answer.shown});
-  put_aside(put, own, answer.shows_replace);
-}
-
-// The comparison has failed on this node's put. A plain one behind a replace would never be the
-// object while that lives, and would then bring back a value that no step has built on. One behind
-// another plain put has as good a right as that, so it is only hidden.
-void Replacer::put_aside(const OpenPut& put, Version own, bool is_behind_replace) {
-  const std::optional<LocalPut> held = parts_.puts.current(put.id());
-  if (!is_behind_replace || !held || held->version != own || !held->is_primary ||
-      held->attributes.is_replacing() || held->attributes->is_exclusive ||
-      !put.filled.access.may_change(held->attributes->owner)) {
-    return parts_.cluster->membership.review().hide({put.id(), own});
-  }
-  log::warn("hidden_put_removed", {{"id", to_hex(put.id())},
-                                   {"name", held->attributes->name},
-                                   {"mend", "use a replace for every put of a key that changes"}});
-  if (parts_.put_service->fail_hidden({put.id(), own})) return;
-  const auto tombstone = directory::Tombstone::of_put(put.id(), own, held->origin);
-  parts_.deleter->delete_up_to(tombstone);
-  (void)parts_.cluster->deletes.remove_put(tombstone, parts_.now_ns,
-                                           [](const Result<void>&, const std::string&) {});
-}
-
-// This node's own put, or a plain one that a ticket has brought, if it is newer than the condition;
-// or 0.
-Version Replacer::later_put(const OpenPut& put) const {
-  const Version wanted = put.filled.terms.condition().value_or(0);
-  const directory::deletes::OwnCopy own =
-      wanted != 0 ? parts_.deleter->own_copy(put.id()) : directory::deletes::OwnCopy{};
-  if (own.put <= wanted) return 0;
-  const auto pulled = parts_.store.look_up(put.id());
-  const bool is_plain = pulled && pulled->sealed && !pulled->placement.attributes.is_replacing() &&
-                        !pulled->placement.attributes->is_exclusive;
-  return own.is_primary || is_plain ? own.put : 0;
-}
-
-// A get that followed the client's lookup has read this node's plain put, if that came between.
-// Another comparison may have hidden that put since this one was called.
-std::optional<PutFailure> Replacer::hide_later_put(const OpenPut& put, const ClaimAnswer& answer) {
-  const Version visible = later_put(put);
-  // The leader's word may be older than a put that has come since the call.
-  if (visible != 0) put_aside(put, visible, answer.shows_replace && visible == put.later);
-  if (visible == 0 && put.later == 0) return std::nullopt;
-  return PutFailure{Outcome::kExists, mismatch_text(std::max(visible, put.later),
-                                                    put.filled.terms.condition().value_or(0))};
+  parts_.cluster->membership.review().hide({put.id(), own});
 }
 
 // What this node has against the put. In a cluster the leader has compared the version.
@@ -327,14 +280,6 @@ void Replacer::remove_older(OpenPut& put) {
       puts_.doubt(ended, {Outcome::kUnavailable,
                           "this node lost the leader during the replace, and another put has taken "
                           "its place: read the value to see whether that has built on it"});
-    }
-    // The journal may still count its record as one that the leader has not heard of.
-    if (parts_.cluster != nullptr && ended.object.attributes.is_durable()) {
-      ended.is_removal_open = true;
-      return parts_.cluster->membership.when_confirmed([this, key] {
-        puts_.succeed(*puts_.find(key));
-        end(*puts_.find(key));
-      });
     }
     result ? puts_.succeed(ended)
            : puts_.doubt(ended,

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "node/base/node_parts.hh"
-#include "node/put/exclusive_puts.hh"
+#include "node/put/replace_claims.hh"
 #include "node/put/open_puts.hh"
 
 namespace obj {
@@ -36,6 +36,8 @@ class Replacer {
   void on_dropped(const PutName& name);
   // Starts the put if it is first in line, and ends it if it is overdue or cancelled.
   void check(OpenPut& put);
+  // Forgets the put, without an answer, and lets the next one begin.
+  void end(OpenPut& put);
 
  private:
   using Stage = OpenPut::Stage;
@@ -45,9 +47,6 @@ class Replacer {
   void claim(OpenPut& put);
   Version on_claimed(OpenPut& put, const ClaimAnswer& answer);
   void correct_own_copy(const OpenPut& put, const ClaimAnswer& answer);
-  [[nodiscard]] Version later_put(const OpenPut& put) const;
-  std::optional<PutFailure> hide_later_put(const OpenPut& put, const ClaimAnswer& answer);
-  void put_aside(const OpenPut& put, Version own, bool is_behind_replace);
   [[nodiscard]] std::optional<PutFailure> objection(const OpenPut& put) const;
   [[nodiscard]] uint32_t choose_origin(const OpenPut& put, Version version,
                                        std::vector<uint32_t> taken) const;
@@ -59,7 +58,6 @@ class Replacer {
   void remove_older(OpenPut& put);
   void fail(OpenPut& put, PutFailure failure);
   void give_back(OpenPut& put);
-  void end(OpenPut& put);
   void let_next_begin(const ObjectId& id);
 
   NodeParts& parts_;

@@ -92,8 +92,7 @@ uint64_t ScopedPuts::quota_of(ScopeId scope) const {
 
 uint64_t ScopedPuts::used_bytes(ScopeId scope) const {
   const auto reserved = reserved_bytes_.find(scope);
-  return parts_.lifetimes->uses().of(scope).bytes +
-         parts_.put_service->open().unpublished_bytes(scope) +
+  return parts_.lifetimes->uses().of(scope).bytes + parts_.put_service->unpublished_bytes(scope) +
          (reserved != reserved_bytes_.end() ? reserved->second : 0);
 }
 
@@ -133,8 +132,7 @@ bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
     creates_.create(waiting.request, create);
     return true;
   }
-  const bool exists = parts_.store.look_up(create.id) || parts_.is_cold(create.id);
-  if (exists && !create.attributes.is_replacing()) {
+  if (parts_.held_put(create.id) && !create.attributes.is_replacing()) {
     parts_.answer(waiting.request, Outcome::kExists);
     return true;
   }
@@ -213,6 +211,7 @@ ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
 
 // Its creates fail, and its unsealed objects are deleted, also of sessions that have closed it.
 void ScopedPuts::on_ended(ScopeId scope) {
+  parts_.put_service->on_scope_ended(scope);
   std::vector<RequestId> refused;
   if (const auto queue = queues_.find(scope); queue != queues_.end()) {
     for (const Waiting& waiting : std::exchange(queue->second.waiting, {})) {

@@ -24,7 +24,6 @@ void StagedFetches::start(const directory::commits::Stage& order) {
                         .creator = kStagedSession,
                         .role = CopyRole::kSecondary,
                         .origin = put.origin,
-                        .spares_only_copies = !order.may_drop,
                         .version = put.version,
                         .attributes = put.attributes};
   const directory::Copy& copy = location.copy;
@@ -32,11 +31,8 @@ void StagedFetches::start(const directory::commits::Stage& order) {
       location.node,   copy.slot, copy.generation, copy.offset, shape.transfer_bytes,
       SourceUse::kAny, true};
   const uint64_t now_ns = parts_.store.clock().now_ns();
-  fetches_.emplace(++last_fetch_, Fetch{{order.id, put.version},
-                                        shape,
-                                        source,
-                                        order.is_repair ? PullClass::kPrefetch : PullClass::kWait,
-                                        now_ns});
+  fetches_.emplace(++last_fetch_,
+                   Fetch{{order.id, put.version}, shape, source, PullClass::kWait, now_ns});
   const auto outcome = parts_.admission.submit(spec, {this, last_fetch_}, now_ns, kForeverNs);
   outcome ? on_admission(*outcome, now_ns) : parts_.admission.wake();
   timer_.wake();

@@ -123,7 +123,10 @@ void Handover::save_buffers(ManifestFile& out) {
 std::string Handover::why_busy() {
   for (const Session* const session : sessions_.all()) {
     for (const Session::OpenRequest& open : session->open_requests()) {
-      if (can_repeat(open.request.op)) continue;
+      if (can_repeat(open.request.op) ||
+          core_.parts().put_service->can_repeat({session->id(), open.request.tag})) {
+        continue;
+      }
       return std::string(text_of_work(open.request.op)) + " of " +
              sessions_.describe(session->id()) + " waits for storage or for other nodes";
     }
@@ -145,9 +148,12 @@ void Handover::freeze_sessions(ManifestFile& out) {
     for (const Session::OpenRequest& open : session->open_requests()) {
       out.add(manifest::Request{session->id(), open.taken_ns,
                                 std::bit_cast<decltype(manifest::Request::bytes)>(open.request)});
+      core_.parts().put_service->take_back({session->id(), open.request.tag},
+                                           open.request.op == session::RequestOp::kPutInline);
       core_.service().handle(caller, 0, op::Cancel{open.request.tag}, monotonic_ns());
     }
   }
+  if (core_.parts().cluster != nullptr) core_.parts().cluster->put_claims.give_back_all();
 }
 
 void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out) {

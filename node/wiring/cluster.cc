@@ -147,7 +147,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     host.why_away = network.why_away;
     if (config.directories.size() > 1 && !config.etcd.is_wanted()) {
       log::warn("directories_without_etcd",
-                {{"note", "deletes, scopes and exclusive puts fail while the first one is away"},
+                {{"note", "puts, deletes and scopes fail while the first one is away"},
                  {"mend", "set `etcd` on all directories, so that any of them can lead"}});
     }
     auto started = DirectoryThread::start(host);

@@ -4,10 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/log.hh"
 #include "node/get/get_service.hh"
 #include "node/get/prefetcher.hh"
-#include "node/put/put_service.hh"
 
 namespace obj {
 
@@ -26,10 +24,11 @@ directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions o
 RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
-    : ClusterParts{directory_, listing_,  membership_,   direct_rules_, deletes_,
-                   links_,     pushes_,   uses_,         reporter_,     exclusive_puts_,
-                   losses_,    hints_,    hint_fetcher_, awaited_,      driver_,
-                   locator_,   replaced_, held_,         answers_,      replication_},
+    : ClusterParts{directory_,      listing_, membership_, direct_rules_, deletes_,
+                   links_,          pushes_,  uses_,       reporter_,     put_claims_,
+                   replace_claims_, losses_,  hints_,      hint_fetcher_, awaited_,
+                   driver_,         locator_, replaced_,   held_,         answers_,
+                   replication_},
       parts_(parts),
       now_ns_(now_ns),
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
@@ -42,7 +41,6 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                        },
                    .on_admitted = [this] { replication_.on_admitted(); },
                    .on_flush = [this] { locator_.holders().subscribe_all(); },
-                   .on_opened = [this] { parts_.put_service->on_opened(); },
                    .on_restarting =
                        [this](directory::NodeId node, bool is_restarting) {
                          FailedPaths& paths = driver_.peers().failed_paths();
@@ -62,7 +60,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.locate(id, located, now_ns_);
                 }),
-      reporter_(parts, directory_, membership_.puts(), deletes_,
+      reporter_(parts, directory_, deletes_,
                 [this](const Placement& placement, uint32_t origin) {
                   direct_rules_.on_outside(placement, origin);
                 }),
@@ -94,7 +92,6 @@ LossWatch::Events RemoteObjects::loss_events() {
 
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  membership_.note_puts(now_ns);
   directory_.advance(now_ns);
 }
 
@@ -119,19 +116,6 @@ std::string RemoteObjects::url_of(const ObjectId& id, const directory::Location&
   // One that others reach too is a copy of its own in the directory.
   const SpilledObject* const record = storage->find(id);
   return record != nullptr && !storage->shared_place(*record) ? storage->url(id) : "";
-}
-
-void RemoteObjects::on_conflict(const ObjectId& id) {
-  if (parts_.put_service->on_conflict(id)) return;
-  if (directory_.is_deleting(id)) return;  // the other put is about to go
-  // Engines that serve the same prompt put the same cache objects, which is no fault.
-  const auto own = parts_.store.look_up(id);
-  if (own && own->placement.attributes.is_cache()) return;
-  log::warn("two_puts_of_one_id",
-            {{"id", to_hex(id)},
-             {"note",
-              "another node put this id too: other nodes see that object, this node its "
-              "own until it is deleted or evicted"}});
 }
 
 }  // namespace obj

@@ -34,7 +34,8 @@
 #include "node/lookup/holder_answers.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
-#include "node/put/exclusive_puts.hh"
+#include "node/put/put_claims.hh"
+#include "node/put/replace_claims.hh"
 #include "node/replicas/replication.hh"
 #include "node/serve/direct_rules.hh"
 #include "node/serve/held_copies.hh"
@@ -117,6 +118,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   void flush() {
     answers_.flush();
     deletes_.flush();
+    put_claims_.flush();
     if (directory_.riders_leave()) replication_.add_state_to_bundle();
     directory_.flush();
     replication_.flush();
@@ -145,7 +147,6 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   void on_promote_order(const directory::PromoteOrder& order) override {
     reporter_.on_promote_order(order);
   }
-  void on_conflict(const ObjectId& id) override;
   void on_acknowledged(std::span<const directory::CopyReport> reports) override {
     direct_rules_.on_acknowledged(reports);
   }
@@ -168,7 +169,8 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   UseNotices uses_;
   RemoteRestores restores_;
   LocationReporter reporter_;
-  ExclusivePuts exclusive_puts_{directory_, parts_.store.floors(), parts_.timers};
+  PutClaims put_claims_{parts_, directory_};
+  ReplaceClaims replace_claims_{directory_, parts_.store.floors(), parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, parts_.timers, loss_events()};
   Hints hints_{parts_, direct_rules_};

@@ -215,11 +215,13 @@ int obj_is_connected(struct obj_client *client);
 /*
  * obj_put() -- store a copy of `data` and `metadata` under `id` and seal it.
  *
- * When it returns 0, every process of the node can get the object. Waits up to timeout_ms for
- * memory where the arena is full. A failure with a known outcome leaves nothing behind.
+ * When it returns 0, objd keeps the object, and every process of the cluster can get it. Of several
+ * puts of one id, one succeeds. The object joins the scope $OBJD_SCOPE, if that is set. A failure
+ * with a known outcome leaves nothing behind.
  *
- * Other nodes are not asked whether they have an object of that id. If two put it, both may
- * succeed, and a reader gets either value. Use ids of your own.
+ * It waits up to timeout_ms for memory, and for a client of this node that is creating the same id
+ * (then OBJ_ETIMEOUT). It waits as long, and at least 5 s, for the cluster's leader and for a silent
+ * node that may have the id (then OBJ_EUNAVAILABLE).
  *
  *   data, metadata  may be NULL if their size is 0
  *
@@ -240,10 +242,11 @@ int obj_create(struct obj_client *client, const struct obj_id *id, uint64_t data
 /*
  * obj_seal() -- make the object visible. Do not write to the buffer any more: readers would see it.
  *
- * OBJ_ENOTFOUND if somebody deleted it meanwhile. OBJ_ELIMIT (requests_max operations are in
- * flight) and OBJ_ENOMEM (of this process) leave the buffer as it was: try again, or the object
- * stays unsealed until obj_close(). So do OBJ_EINVAL and OBJ_EFORKED; in every other case the
- * buffer is used up.
+ * OBJ_EEXISTS if another node has put the id meanwhile, and OBJ_ENOTFOUND if somebody deleted it. It
+ * waits for the leader as a put does: 30 s, unless the create had options. OBJ_ELIMIT (requests_max
+ * operations are in flight) and OBJ_ENOMEM (of this process) leave the buffer as it was: try again,
+ * or the object stays unsealed until obj_close(). So do OBJ_EINVAL and OBJ_EFORKED; in every other
+ * case the buffer is used up.
  */
 int obj_seal(struct obj_client *client, struct obj_buffer *buffer);
 
@@ -267,18 +270,20 @@ struct obj_copy_part {
  */
 int obj_copy(const struct obj_copy_part *parts, size_t count, uint32_t flags);
 
-#define OBJ_PUT_KEEP 1u      /* never dropped to make room; it may be spilled or moved */
-#define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */
-#define OBJ_PUT_EXCLUSIVE 4u /* of several such puts of one id in the cluster, one succeeds */
-#define OBJ_PUT_DURABLE 8u   /* each replica is in storage when the put returns; implies KEEP */
-#define OBJ_PUT_REPLACE 16u  /* it takes the place of the object with its id, on all nodes */
-#define OBJ_PUT_VISIBLE 32u  /* it returns when a lookup on any node finds it */
-#define OBJ_PUT_IF_VERSION 64u /* REPLACE, but only the version `if_version`; else OBJ_EEXISTS */
+#define OBJ_PUT_CACHE 2u        /* objd may drop it to make room; any other object is kept */
+#define OBJ_PUT_DURABLE 8u      /* each replica is in storage when the put returns */
+#define OBJ_PUT_REPLACE 16u     /* it takes the place of the object with its id, on all nodes */
+#define OBJ_PUT_IF_VERSION 64u  /* REPLACE, but only the version `if_version`; else OBJ_EEXISTS */
+#define OBJ_PUT_MISS_FAST 128u  /* for caches: fail at once, and wait for no leader or failed node */
+/* These three describe every put, and change nothing. Listings mark kept objects with the first. */
+#define OBJ_PUT_KEEP 1u
+#define OBJ_PUT_EXCLUSIVE 4u
+#define OBJ_PUT_VISIBLE 32u
 
 struct obj_put_options {
 	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
 	uint32_t flags;         /* OBJ_PUT_..., or 0 */
-	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1. More implies KEEP */
+	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1 */
 	uint32_t reserved;      /* 0 */
 	uint64_t ttl_ms;        /* it is freed so long after its seal, at most 100 years; 0: never */
 	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
@@ -306,7 +311,7 @@ struct obj_put_options {
  * after it only the new one. Views of the old one stay valid. Both need memory until the put has
  * its copies, and nobody sees it before. A replace that fails has stored nothing; if its outcome is
  * unknown, it takes effect wholly or not at all. See obj_delete() for the exceptions. It excludes
- * OBJ_PUT_EXCLUSIVE. Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
+ * OBJ_PUT_EXCLUSIVE. OBJ_PUT_IF_VERSION fails with OBJ_ELOST if the object is lost.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
@@ -366,7 +371,7 @@ struct obj_range {
 /* A range is cut to its object instead of being OBJ_ERANGE: it begins within the object, and stops
  * at its end. obj_range_bytes() tells how much was read. */
 #define OBJ_RANGE_CLIP 4u
-/* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not OBJ_ENOTFOUND. */
+/* It changes nothing: a lost object is OBJ_ELOST for every read but one with OBJ_RANGE_MISS_FAST. */
 #define OBJ_RANGE_TELL_LOSS 8u
 /* For caches. It implies OBJ_RANGE_NO_WAIT. A range is also OBJ_ENOTFOUND at once while the
  * directory is away or rebuilds, or if its object is not kept and no holder can be reached. It
@@ -523,7 +528,7 @@ int obj_push(struct obj_client *client, const struct obj_id *id, uint32_t node);
  */
 int obj_drain_start(struct obj_client *client);
 
-/* The other nodes drop objects of their own that are not kept, if they need the room. */
+/* It changes nothing: the other nodes always drop cache objects if they need the room. */
 #define OBJ_DRAIN_EVICT 1u
 
 /* obj_drain_start() with OBJ_DRAIN_... flags. OBJ_EINVAL for an unknown flag. */
@@ -546,7 +551,11 @@ int obj_drain_cancel(struct obj_client *client);
  *
  * If it returns, it withholds the objects that no other node has. OBJ_EUNAVAILABLE: that node is
  * alive or no member, this node is alone, or no leader answers; the message says which.
+ *
+ * A directory that has lost its decisions waits for the nodes of its earlier cluster. Pass
+ * OBJ_UNKNOWN_NODES to say that all of them have joined.
  */
+#define OBJ_UNKNOWN_NODES 0xffffffffu
 int obj_forget_node(struct obj_client *client, uint32_t node);
 
 /*
@@ -569,12 +578,13 @@ enum obj_place {
 	OBJ_PLACE_REMOTE_MEMORY = 5,
 	OBJ_PLACE_REMOTE_STORAGE = 6,
 	OBJ_PLACE_SHARED_STORAGE = 7, /* only on storage that several nodes reach */
+	OBJ_PLACE_LOST = 8,           /* its last copy went with a node that is lost */
 };
 
 struct obj_presence {
-	int32_t status;          /* OBJ_OK: it exists. OBJ_ENOTFOUND: it does not. Else: unknown */
+	int32_t status;          /* OBJ_OK: it exists. OBJ_ENOTFOUND; OBJ_ELOST. Else: unknown */
 	uint32_t place;          /* enum obj_place */
-	uint64_t data_bytes;     /* these two are 0 if the place is UNKNOWN or NOWHERE */
+	uint64_t data_bytes;     /* these two are 0 if the place is UNKNOWN, NOWHERE or LOST */
 	uint64_t metadata_bytes;
 };
 
@@ -586,7 +596,7 @@ struct obj_presence {
  *
  * 0 if each object was found to exist or not to exist. Otherwise the first other status, such as
  * OBJ_ETIMEOUT while the directory is unreachable or rebuilds, or while an object's only holder is
- * silent and not lost yet. See OBJ_GET_IF_EXISTS for new puts.
+ * silent and not lost yet, and OBJ_ELOST after that.
  */
 int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count,
 	       int32_t timeout_ms, struct obj_presence *found);
@@ -613,9 +623,8 @@ int obj_lookup_with(struct obj_client *client, const struct obj_id *ids, size_t 
 
 /*
  * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
- * for a put. The timeout still covers the directory's answer and the transfer. The directory hears
- * of a put on another node shortly after that put has returned: to read such an object at once,
- * use its ticket. An object whose holder is silent still exists, until that node is lost.
+ * for a put. The timeout still covers the directory's answer and the transfer. An object whose
+ * holder is silent still exists until that node is lost, and is OBJ_ELOST after that.
  */
 #define OBJ_GET_IF_EXISTS 1u
 
@@ -908,8 +917,9 @@ int obj_stream_seal(struct obj_stream *stream, struct obj_buffer *buffer);
 
 /*
  * The two halves of obj_stream_put(), for a piece that another call puts, such as obj_put_many().
- * obj_stream_reserve() waits for the readers, and sets the name, the scope and OBJ_PUT_KEEP in
- * `options`. These are valid until obj_stream_advance(), which must follow the successful put.
+ * obj_stream_reserve() waits for the readers, and sets the name and the scope in `options`, which
+ * must not ask for a cache object. The two are valid until obj_stream_advance(), which must follow
+ * the successful put.
  * While that put waits for room, repeat obj_stream_reserve(): it frees the pieces that were read.
  */
 int obj_stream_reserve(struct obj_stream *stream, int32_t timeout_ms,
@@ -952,7 +962,7 @@ enum obj_state {
 	OBJ_STATE_SEALED = 2,
 	OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
 	OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
-	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with an OBJ_LIST_ flag */
+	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_CLUSTER */
 	OBJ_STATE_PREFIX = 6,   /* no object, but a common prefix: only from obj_list_items() */
 	OBJ_STATE_MISSING = 7,  /* kept, and its last node is silent: only with OBJ_LIST_WITH_MISSING */
 };
@@ -1023,7 +1033,7 @@ struct obj_cursor {
  * objects that fewer nodes keep than their puts asked for. */
 #define OBJ_LIST_LOST 4u
 #define OBJ_LIST_UNDER_REPLICATED 8u
-/* With OBJ_CLUSTER alone: the named objects that are missing or lost too, each with its state. */
+/* With OBJ_CLUSTER alone: the named objects whose last node is silent too, as missing. */
 #define OBJ_LIST_WITH_MISSING 16u
 
 /*
@@ -1094,7 +1104,7 @@ int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t fl
 
 #define OBJ_GAP_MISSING 1u   /* it omits a kept object of its range, whose node is silent */
 #define OBJ_GAP_UNKNOWN 2u   /* the directory cannot tell: it does not lead, or misses too much */
-#define OBJ_GAP_UNFLUSHED 4u /* a node was slow, so it may lack new puts that are not visible ones */
+#define OBJ_GAP_UNFLUSHED 4u /* a node was slow, so it may lack its newest puts */
 /* No directory has seen what a node held in this top folder, and the listing has an object that was
  * put so that it could have gone too. That node is away, or has crashed. */
 #define OBJ_GAP_AWAY 8u

@@ -29,7 +29,6 @@ struct SentOrder {
   NodeId node;
   uint64_t number;
   Action action;
-  bool may_drop;
   uint64_t promised_bytes;
   uint64_t done_ns = kForeverNs;
   uint64_t guest_since_ns = kForeverNs;  // kForeverNs: it is no GuestOrder

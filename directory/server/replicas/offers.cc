@@ -40,7 +40,7 @@ void Offers::hand_on(Job& job, const PutView& put, const Waiter& waiter, const G
     orders_.drop(job);
     job.refusals.clear();
     job.surplus = kNoNode;
-    job.terms = {.must_keep = guest.is_kept};
+    job.terms = {.must_keep = !guest.is_cache};
   }
   if (!job.orders.empty() && job.orders.front().action == Action::kRelease) {
     if (!job.orders.front().is_done()) return;
@@ -55,9 +55,9 @@ void Offers::hand_on(Job& job, const PutView& put, const Waiter& waiter, const G
   }
   bool is_secured = job.orders.size() == put.replicas;
   for (const SentOrder& order : job.orders) {
-    // A host may drop an object that is not kept before the table shows it.
+    // A host may drop a cache object before the table shows it.
     const bool is_dropped =
-        !guest.is_kept && order.is_done() && state_.now_ns >= order.done_ns + kReportSoonNs;
+        guest.is_cache && order.is_done() && state_.now_ns >= order.done_ns + kReportSoonNs;
     is_secured = is_secured && (is_dropped || is_confirmed(order, put));
     if (!order.is_done() &&
         state_.now_ns - std::min(state_.now_ns, order.guest_since_ns) > kSlowHostNs) {
@@ -65,7 +65,7 @@ void Offers::hand_on(Job& job, const PutView& put, const Waiter& waiter, const G
     }
   }
   if (!is_secured) return;
-  job.orders.assign(1, {waiter.node, 0, Action::kRelease, false, 0});
+  job.orders.assign(1, {waiter.node, 0, Action::kRelease, 0});
   orders_.send(job, job.orders.front());
 }
 
@@ -80,7 +80,7 @@ bool Offers::order_keepers(Job& job, const PutView& put, NodeId giver, const Gue
         has(constraints.excluded, node))
       continue;
     if (!put.is_managed() && !state_.members.at(node).vacancy) continue;
-    job.orders.push_back({node, 0, Action::kConfirm, false, 0});
+    job.orders.push_back({node, 0, Action::kConfirm, 0});
     orders_.send(job, job.orders.back());
     constraints.chosen.push_back(node);
   }
@@ -98,10 +98,9 @@ bool Offers::order_keepers(Job& job, const PutView& put, NodeId giver, const Gue
   const Order order{.id = job.id,
                     .origin = job.origin,
                     .number = ++state_.last_number,
-                    .action = Action::kKeepForRepair,
-                    .may_drop = !guest.is_cache};
-  job.orders.push_back({host->node, order.number, order.action, order.may_drop, guest.bytes,
-                        kForeverNs, state_.now_ns});
+                    .action = Action::kKeepForRepair};
+  job.orders.push_back(
+      {host->node, order.number, order.action, guest.bytes, kForeverNs, state_.now_ns});
   state_.host.send(host->node, GuestOrder{order, guest});
   return true;
 }

@@ -25,9 +25,7 @@ void Orders::place(Job& job, Constraints& constraints, size_t wanted, Action act
     if (is_new && is_drain && !has(job.heirs, node)) job.heirs.push_back(node);
     const uint64_t bytes = is_new && !put.is_at(node) ? put.bytes : 0;
     state_.members.at(node).promised_bytes += bytes;
-    // A drain has one attempt, which must not depend on how well the node's state is known.
-    job.orders.push_back(
-        {node, 0, action, is_drain ? constraints.may_drop : target->needs_drop, bytes});
+    job.orders.push_back({node, 0, action, bytes});
     const bool names_source = action == Action::kKeepForPut && is_new;
     send(job, job.orders.back(), names_source ? put.source : std::nullopt);
     constraints.chosen.push_back(node);
@@ -44,9 +42,9 @@ void Orders::send(const Job& job, SentOrder& order,
       terms.must_keep && std::ranges::any_of(job.waiters, [&](const Waiter& each) {
         return each.number == job.served && state_.members.at(each.node).state.is_stopping;
       });
-  state_.host.send(order.node,
-                   Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                         job.surplus_stamp_ns, terms, order.promised_bytes, source, is_urgent});
+  state_.host.send(
+      order.node, Order{job.id, job.origin, order.number, order.action, job.surplus_stamp_ns, terms,
+                        order.promised_bytes, source, is_urgent});
 }
 
 void Orders::end_promise(SentOrder& order) {

@@ -47,11 +47,6 @@ class Reconciler {
   uint64_t next_step_ns() const;
 
   const Summary& summary() const { return summary_; }
-  void set_disagreements(uint64_t ids, std::string examples) {
-    summary_.ids_with_two_puts = ids;
-    summary_.two_puts_examples = std::move(examples);
-  }
-  void set_gathering(bool is_gathering) { summary_.is_gathering = is_gathering; }
   // The node has sent its state on this connection.
   bool is_connected(NodeId node) const {
     return state_.members.contains(node) && state_.members.at(node).is_connected;
@@ -70,11 +65,6 @@ class Reconciler {
   }
   // The ids of which the node was told to keep a copy.
   std::vector<ObjectId> ordered_to_keep(NodeId node) const;
-  // A put, a drain or a move of the id waits for an answer.
-  bool has_request(const ObjectId& id) const {
-    const auto found = state_.jobs.find(id);
-    return found != state_.jobs.end() && !found->second.waiters.empty();
-  }
   // When bytes of a stopping node have last reached another node, or 0.
   uint64_t handed_on_ns() const { return handed_on_ns_; }
   size_t jobs() const { return state_.jobs.size(); }

@@ -54,7 +54,7 @@ void Repairs::trim(Job& job, const PutView& put) {
                             state_.takes_copies(job.surplus) && job.orders.size() == put.replicas;
   if (!is_under_way) return begin_trim(job, put);
   if (!std::ranges::all_of(job.orders, &SentOrder::is_done)) return;
-  job.orders.assign(1, {job.surplus, 0, Action::kRelease, false, 0});
+  job.orders.assign(1, {job.surplus, 0, Action::kRelease, 0});
   orders_.send(job, job.orders.front());
 }
 

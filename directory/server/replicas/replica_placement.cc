@@ -12,17 +12,15 @@ namespace {
 // Sizes come from other nodes. Capped at 1 EiB, their sums cannot overflow.
 int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uint64_t{1} << 60)); }
 
-bool has_room(const Member& member, const Constraints& constraints, uint64_t promised_bytes,
-              bool may_drop) {
+bool has_room(const Member& member, const Constraints& constraints, uint64_t promised_bytes) {
   const NodeState& state = member.state;
-  if (constraints.guest != nullptr && !constraints.guest->is_kept && member.vacancy) {
+  if (constraints.guest != nullptr && constraints.guest->is_cache && member.vacancy) {
     return constraints.may_copy && capped(constraints.guest->bytes) + capped(promised_bytes) <=
                                        capped(member.vacancy->free_bytes);
   }
   int64_t room = capped(state.storage_bytes) - capped(promised_bytes);
   if (constraints.storing != Storing::kRequired) {
-    room += capped(state.free_bytes) + capped(state.unstored_bytes) +
-            (may_drop ? capped(state.droppable_bytes) : 0);
+    room += capped(state.free_bytes) + capped(state.unstored_bytes);
   }
   return constraints.may_copy && constraints.put.bytes <= state.capacity_bytes &&
          capped(constraints.put.bytes) <= room;
@@ -69,7 +67,7 @@ bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest
   }
   uint64_t room_bytes =
       fit == Fit::kFree ? vacancy.free_bytes : member.state.capacity_bytes / kDisplacedShare;
-  if (guest.is_kept) room_bytes = std::min(room_bytes, vacancy.kept_bytes);
+  if (!guest.is_cache) room_bytes = std::min(room_bytes, vacancy.kept_bytes);
   return member.promised_bytes > 0 &&
          capped(member.promised_bytes) + capped(guest.bytes) > capped(room_bytes);
 }
@@ -87,24 +85,23 @@ std::optional<Target> best_target(const Members& members, Nodes nodes,
                                   const Constraints& constraints) {
   const PutView& put = constraints.put;
   std::optional<Target> best;
-  std::tuple<bool, bool, bool, bool, bool, bool, bool, int64_t, NodeId> best_merit;
+  std::tuple<bool, bool, bool, bool, bool, bool, int64_t, NodeId> best_merit;
   for (const auto* const each : nodes) {
     const auto& [node, member] = *each;
     if (!is_candidate(node, member, constraints)) continue;
     const bool is_primary = has(put.primaries, node) || has(put.rivals, node);
     const bool is_there = is_primary || put.is_at(node);
     const uint64_t promised = member.promised_bytes;
-    if (!is_there && !has_room(member, constraints, promised, constraints.may_drop)) continue;
-    const bool fits = is_there || has_room(member, constraints, promised, false);
+    if (!is_there && !has_room(member, constraints, promised)) continue;
     const std::tuple merit(
         is_primary, !has(constraints.last_resort, node),
         constraints.prefers_hosts && member.vacancy,
         constraints.storing != Storing::kAny && member.state.has_storage,
-        is_new_domain(members, member, constraints), fits, is_there,
+        is_new_domain(members, member, constraints), is_there,
         is_primary ? rank_of(node, put.origin) : capped(member.state.free_bytes) - capped(promised),
         ~node);
     if (best && merit <= best_merit) continue;
-    best = Target{node, !fits};
+    best = Target{node};
     best_merit = merit;
   }
   return best;
@@ -235,7 +232,7 @@ std::optional<Host> ReplicaPlacement::choose_host(const Constraints& constraints
 bool ReplicaPlacement::may_find_room(const Constraints& constraints) const {
   return std::ranges::any_of(takers_, [&](const auto* each) {
     return is_candidate(each->first, each->second, constraints) &&
-           has_room(each->second, constraints, 0, constraints.may_drop);
+           has_room(each->second, constraints, 0);
   });
 }
 

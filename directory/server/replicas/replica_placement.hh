@@ -111,16 +111,14 @@ struct Constraints {
   std::span<const NodeId> last_resort{};
   Storing storing = Storing::kAny;  // whether the node must have storage
   bool may_copy = true;             // false: only a node that has the object will do
-  bool may_drop = true;             // only copies that are not kept may make room
   bool takes_rivals = false;        // a rival's put counts as a primary copy
   bool prefers_hosts = false;       // a node that takes no guests may be a job's, and end soon
   bool needs_host = false;          // a new primary needs a node that takes guests
-  const Guest* guest = nullptr;     // one that is not kept takes only free memory
+  const Guest* guest = nullptr;     // a cache object takes only free memory
 };
 
 struct Target {
   NodeId node;
-  bool needs_drop;
 };
 
 struct Host {
@@ -145,7 +143,7 @@ class ReplicaPlacement {
   }
 
   // Prefers, in this order: a node with a primary copy, no last resort, a host and storage if those
-  // are preferred, a failure domain without a chosen node, room without dropping anything, a node
+  // are preferred, a failure domain without a chosen node, a node
   // with a secondary copy, and the most free memory.
   std::optional<Target> choose_target(const Constraints& constraints);
   // Whether a node might have room once the copies that it is fetching have arrived or failed.

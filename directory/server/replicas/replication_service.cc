@@ -59,12 +59,6 @@ void ReplicationService::step(uint64_t now_ns) {
   const DirectoryOptions& options = state_.options();
   const uint64_t until_ns = options.work_clock_ns() + kSliceNs;
   expects_nodes_.reset();
-  const Members& members = state_.members();
-  const bool goes_on = reconciler_.summary().is_gathering && members.is_any_joining();
-  reconciler_.set_gathering(state_.is_in_grace() && (members.is_any_expected() || goes_on));
-  if (auto count = disagreements_.step(now_ns)) {
-    reconciler_.set_disagreements(count->ids, std::move(count->examples));
-  }
   reconciler_.step(now_ns, [&] { return options.work_clock_ns() >= until_ns; });
   for (auto& [node, batch] : std::exchange(batches_, {})) {
     for (const ByteWriter& part : batch.take()) channel_.send(node, Topic::kReplicas, part.bytes());

@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "directory/server/directory_service.hh"
-#include "directory/server/replicas/disagreements.hh"
 #include "directory/server/replicas/reconciler.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
@@ -66,7 +65,6 @@ class ReplicationService : public DirectoryService,
   NodeChannel& channel_;
   replication::Reconciler reconciler_;
   Staging staging_;
-  Disagreements disagreements_{state_.holdings()};
   std::pair<NodeId, uint64_t> last_stop_{};  // the last member that began to stop, and when
   bool do_several_stop_ = false;             // another one had begun just before it
   std::optional<bool> expects_nodes_;        // in this step

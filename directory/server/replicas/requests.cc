@@ -106,7 +106,6 @@ void Requests::secure(Job& job, const PutView& put, const Waiter& waiter) {
   const bool needs_all = waiter.is_put() || (state_.host.is_rebuilding() && !is_stop);
   const size_t wanted = needs_all ? replicas : std::clamp<size_t>(takers, 1, replicas);
   Constraints constraints = constraints_for(job, put);
-  constraints.may_drop = waiter.is_put() || request.may_evict;
   constraints.prefers_hosts = is_stop;
   if (request.terms.guest && !put.is_managed()) constraints.guest = &*request.terms.guest;
   constraints.needs_host = constraints.guest != nullptr && !request.is_for_any_node;

@@ -14,29 +14,14 @@
 
 namespace obj::directory {
 
-inline bool was_granted(const ObjectShape& put) {
-  return put.attributes->is_exclusive || put.attributes->is_replacing;
-}
-
-// Which of two puts of one id is the object, in every directory. Of plain puts it is the older one.
-// An exclusive or replacing put was granted by the leader, and supersedes all before it.
+// Which of two puts of one id is the object, in every directory: the one that was granted last.
 inline bool outranks(const ObjectShape& put, const ObjectShape& other) {
-  const bool is_granted = was_granted(put);
-  if (is_granted != was_granted(other)) return is_granted;
-  if (put.version == other.version) return put.origin < other.origin;
-  return (put.version > other.version) == is_granted;
+  return put.version == other.version ? put.origin < other.origin : put.version > other.version;
 }
 
 // `older` is about to be removed for `put`.
 inline bool replaces(const ObjectShape& put, Version older) {
   return put.attributes.is_replacing() && older < put.version;
-}
-
-// Nodes read different puts of one id, and will go on doing so. Engines that serve the same prompt
-// put the same cache objects, which is no fault.
-inline bool disagree(const ObjectShape& a, const ObjectShape& b) {
-  return a.origin != b.origin && !(a.attributes.is_cache() && b.attributes.is_cache()) &&
-         !replaces(a, b.version) && !replaces(b, a.version);
 }
 
 // Threads: the reactor thread.

@@ -191,11 +191,7 @@ Result<size_t> DirectoryState::report(PeerId peer, uint64_t sequence,
   }
   const Holder holder{node->info.node.node, node->tenure, node->info.arena_bytes};
   const auto rest = reports.subspan(from);
-  const size_t done =
-      from + holdings_.apply(holder, rest, work_max, [&](size_t index, Holdings::Outcome result) {
-        if (result == Holdings::Outcome::kRefused) outcome.refused++;
-        if (result == Holdings::Outcome::kConflict) outcome.conflicts.push_back(rest[index].id);
-      });
+  const size_t done = from + holdings_.apply(holder, rest, work_max, outcome.refused);
   expect_inventory(*node);
   if (done == reports.size()) node->applied_sequence = sequence;
   return done;
@@ -225,6 +221,16 @@ void DirectoryState::tell_of_delete(const Tombstone& tombstone) {
 
 void DirectoryState::set_awaits_members(bool awaits) {
   awaits_members_ = awaits;
+  note_rebuilt();
+}
+
+void DirectoryState::set_knows_members(bool knows) {
+  knows_members_ = knows;
+  await_strangers(0);
+}
+
+void DirectoryState::await_strangers(uint64_t wait_ns) {
+  strangers_until_ns_ = now_ns_ + wait_ns;
   note_rebuilt();
 }
 
@@ -295,22 +301,10 @@ bool DirectoryState::is_querying(NodeId id) const {
   return node != nullptr && node->is_querying;
 }
 
-// A node that has not delivered a report within two leases is absent.
-bool DirectoryState::proves_report(const ObjectShape& put, const Location& location) const {
-  const Copy& copy = location.copy;
-  if (copy.role != CopyRole::kPrimary) return false;
-  // The leader has committed such a put, and knows its holders.
-  const bool was_staged = put.attributes.is_replacing() && needs_copies(put.attributes);
-  return was_staged || put.origin == origin_of(location.node, copy.slot, copy.generation) ||
-         put.version + 2 * to_ns(options_.lease_ms) < clock_.now();
-}
-
 bool DirectoryState::has_reported_put(const ObjectId& id, NodeId except) {
-  bool is_found = false;
-  holdings_.for_each_copy(id, [&](const ObjectShape& put, const Location& each) {
-    is_found = is_found || (each.node.node != except && proves_report(put, each));
+  return holdings_.has_put(id, [except](NodeId holder, Version /*put*/, const Copy& copy) {
+    return holder != except && copy.role == CopyRole::kPrimary;
   });
-  return is_found;
 }
 
 std::vector<NodeId> DirectoryState::subscribers_of(const ObjectId& id) {
@@ -414,8 +408,10 @@ void DirectoryState::forget_long_dead() {
 void DirectoryState::note_rebuilt() {
   holdings_.set_leading(is_leading());
   using enum Holdings::Rebuild;
+  const bool awaits_nodes = knows_members_ && is_leading() ? awaits_strangers() : is_in_grace();
+  holdings_.set_prefers_present(!awaits_strangers());
   const bool is_unknown =
-      is_in_grace() || awaits_members_ || nodes_.incomplete() > nodes_.returning().size();
+      awaits_nodes || awaits_members_ || nodes_.incomplete() > nodes_.returning().size();
   holdings_.set_rebuild(is_unknown ? kAnyId : rebuilding() ? kKnownIds : kNone);
 }
 

@@ -32,7 +32,7 @@ namespace obj::directory {
 
 struct DirectoryOptions {
   uint32_t lease_ms = 1000;
-  // After the start, unknown ids are answered "retry" for this long: nodes must find the way back.
+  // After the start, nodes get this long to find the way back before they count as absent.
   uint32_t rebuild_grace_ms = 3000;
   // A node whose inventory makes no progress for so long is as good as dead.
   uint32_t inventory_stall_ms = 10'000;
@@ -65,7 +65,6 @@ struct Registration {
 // What a batch of reports led to, summed over its slices.
 struct ReportOutcome {
   uint32_t refused = 0;
-  std::vector<ObjectId> conflicts;  // kept, but another put of the id is the object
 };
 
 struct DirectoryCounts {
@@ -134,6 +133,7 @@ class DirectoryState {
   }
   // Services query and observe it. Reports, subscriptions and deletes go through this class.
   Holdings& holdings() { return holdings_; }
+  const Holdings& holdings() const { return holdings_; }
   Decisions& decisions() { return decisions_; }
   const Decisions& decisions() const { return decisions_; }
   StoreHistory& history() { return history_; }
@@ -146,6 +146,11 @@ class DirectoryState {
   }
   // Some member may hold objects that it has not reported, and is not lost yet.
   void set_awaits_members(bool awaits);
+  // The decision store names all nodes that may hold objects, so no answer waits for the grace.
+  void set_knows_members(bool knows);
+  // Nodes of an earlier store may hold objects too, and get this long to join.
+  void await_strangers(uint64_t wait_ns);
+  bool awaits_strangers() const { return now_ns_ < strangers_until_ns_; }
   // The node is an absent member whose copies the leader knows, or is that no longer.
   void set_known_absentee(NodeId id, bool is_known);
   // The node has announced a restart. If its lease ends within kRestartNsMax, it stays alive for
@@ -172,10 +177,7 @@ class DirectoryState {
     const NodeEntry* const node = nodes_.find(id);
     return node != nullptr && node->stage == NodeStage::kComplete;
   }
-  // Whether the copy shows that the node of its put has reported that put. Another node's primary
-  // does not while the put is young: a copy that is read by ticket and reported first is promoted.
-  bool proves_report(const ObjectShape& put, const Location& location) const;
-  // Whether a copy of the id does so, other than that of the node `except`.
+  // Whether a node other than `except` has a primary copy of the id.
   bool has_reported_put(const ObjectId& id, NodeId except = kNoNode);
   // The nodes that subscribe to the id's locations.
   std::vector<NodeId> subscribers_of(const ObjectId& id);
@@ -187,7 +189,9 @@ class DirectoryState {
   void peer_gone(PeerId peer);
 
   // Some node has yet to report its copies. Holdings::may_miss() says whether that concerns an id.
-  bool rebuilding() const { return is_in_grace() || nodes_.incomplete() > 0 || awaits_members_; }
+  bool rebuilding() const {
+    return is_in_grace() || awaits_strangers() || nodes_.incomplete() > 0 || awaits_members_;
+  }
   // Live nodes may still be finding their way back.
   bool is_in_grace() const { return now_ns_ < grace_until_ns_; }
   // It leads, hears at least half of the members, and every node that is not lost has had the time
@@ -248,6 +252,8 @@ class DirectoryState {
   StoreHistory history_{decisions_};
   bool is_listed_first_ = false;
   bool awaits_members_ = false;
+  bool knows_members_ = false;
+  uint64_t strangers_until_ns_ = 0;
   Members members_;
   Removals removals_;
   NodeRegistry nodes_;

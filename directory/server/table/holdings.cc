@@ -33,17 +33,6 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
   return true;
 }
 
-bool needs_watching(const ObjectShape& put) {
-  return put.attributes.is_replacing() || put.attributes->is_exclusive ||
-         put.attributes->replicas > 1;
-}
-
-// A replace is no conflict.
-Holdings::Outcome outcome_of_hidden(const ObjectRecord& record, const CopyReport& report) {
-  return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kHidden
-                                                        : Holdings::Outcome::kConflict;
-}
-
 }  // namespace
 
 Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
@@ -57,7 +46,8 @@ Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_p
       objects_(seed),
       spares_(seed),
       subscriptions_(subscriptions_per_peer_max),
-      broadcasts_(seed, chunk_bytes, listener) {
+      broadcasts_(seed, chunk_bytes, listener),
+      turns_(seed) {
   OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
 }
 
@@ -130,7 +120,7 @@ Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& repo
     return Outcome::kTaken;
   }
   // What was freed stays so, also if its holder moved it before the order could reach it.
-  const bool was_freed = own.found && copies_.entry(record, own).freeing() &&
+  const bool was_freed = own.found && copies_.entry(record, own).is_deleted() &&
                          copies_.shape(record, own) == report.shape;
   if (!own.found) return hold_new(holder, report, record, was_freed);
   const bool is_postponing = copies_.is_shown(record, own) && postpone_removals(record);
@@ -153,7 +143,7 @@ Holdings::Outcome Holdings::hold_inherited(const Holder& holder, const CopyRepor
     tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
     return Outcome::kTaken;
   }
-  const bool was_freed = is_same_put && entry.freeing();
+  const bool was_freed = is_same_put && entry.is_deleted();
   erase_dead_copy(record, own);
   return hold_new(holder, report, record, was_freed);
 }
@@ -172,7 +162,8 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
   const bool in_new_inventory = entry.tenure != holder.tenure;
   CopyEntry updated = CopyEntry::of(report.copy, holder.tenure);
   updated.generation_and_flags |=
-      entry.generation_and_flags & (CopyEntry::kFreeing | CopyEntry::kHeldBack);
+      entry.generation_and_flags &
+      (CopyEntry::kFreeing | CopyEntry::kHeldBack | CopyEntry::kGivingWay);
   if (entry.promoting() && !updated.is_kept()) {
     updated.generation_and_flags |= CopyEntry::kPromoting;
   }
@@ -184,7 +175,7 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
     return Outcome::kHidden;
   }
   if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
-  if (!copies_.is_shown(record, own)) return outcome_of_hidden(record, report);
+  if (!copies_.is_shown(record, own)) return Outcome::kHidden;
   if (known != report.copy) {
     tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
   }
@@ -197,21 +188,21 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
   bool has_rival = false;
   copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
     contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
-    has_rival |= shape.origin != report.shape.origin && !entry.freeing() &&
-                 (needs_watching(shape) || needs_watching(report.shape));
-    if (disagree(shape, report.shape) && !entry.freeing() && on_disagreement_) {
-      on_disagreement_(record.id);
-    }
+    has_rival |= !entry.freeing() && shape.origin != report.shape.origin;
   });
   if (contradicts) return Outcome::kRefused;
   if (has_rival && on_rivals_) on_rivals_(record.id);
 
   CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
   was_freed = was_freed || removals_.covers(holder.node, holder.is_writer, report.id, report.shape);
-  if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
+  if (was_freed) {
+    entry.generation_and_flags |= CopyEntry::kFreeing;
+  } else if (is_leading_ && must_give_way(holder, report, record)) {
+    entry.generation_and_flags |= CopyEntry::kFreeing | CopyEntry::kGivingWay;
+  }
   const Copies::Position position = copies_.add(record, entry, report.shape);
   tenures_.count(entry);
-  if (was_freed) {
+  if (entry.freeing()) {
     order_free(record, entry, report.shape, std::nullopt);
     return Outcome::kHidden;
   }
@@ -220,10 +211,40 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
     if (is_first) Copies::hold_back(record, true);
     choose_put(record);
     const bool is_shown = Copies::shows_any(record) && record.origin == report.shape.origin;
-    return is_shown ? Outcome::kTaken : outcome_of_hidden(record, report);
+    return is_shown ? Outcome::kTaken : Outcome::kHidden;
   }
   tell_all(record, ChangeKind::kAdded, report.shape, location(entry));
   return Outcome::kTaken;
+}
+
+// The leader has granted the name again since this put, as it does when all holders are lost. Or
+// the nodes of a release that granted nothing have stored two puts, and the other came first.
+bool Holdings::must_give_way(const Holder& holder, const CopyReport& report, ObjectRecord& record) {
+  const ObjectShape& put = report.shape;
+  if (const Turns::Turn* const turn = turns_.find(report.id))
+    return turn->node != holder.node && put.version <= turn->put.version;
+  bool is_taken = false;
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& other) {
+    if (entry.freeing() || other.origin == put.origin || replaces(put, other.version) ||
+        replaces(other, put.version)) {
+      return;
+    }
+    const bool is_in_use = prefers_present_ && entry.is_kept() && other.attributes.is_kept() &&
+                           members_.is_present(tenures_.node(entry.tenure).node);
+    is_taken = is_taken || is_in_use || outranks(other, put);
+  });
+  return is_taken;
+}
+
+void Holdings::make_hidden_give_way(const ObjectId& id) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0 || !Copies::shows_any(objects_[number])) return;
+  ObjectRecord& record = objects_[number];
+  copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
+    if (entry.freeing() || shape.origin == record.origin) return;
+    mark(entry, CopyEntry::kFreeing | CopyEntry::kGivingWay);
+    order_free(record, entry, shape, std::nullopt);
+  });
 }
 
 void Holdings::remove(const Holder& holder, const CopyReport& report, uint64_t hash) {
@@ -301,12 +322,10 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
       was_shown && would_uncover(record, position) && postpone_removals(record);
   copies_.erase(record, position);
   tenures_.discount(entry);
-  if (cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
-    if (was_shown) {
-      missing_->on_retiring(record.id, shape, gone.node.node);
-    } else if (!entry.freeing()) {
-      missing_->on_retiring_hidden(record.id, shape, gone.node.node);
-    }
+  if (was_shown && entry.is_kept() && missing_ != nullptr) {
+    if (cause == ChangeCause::kRetired) missing_->on_retiring(record.id, shape, gone.node.node);
+    if (cause == ChangeCause::kReport && gone.copy.role == CopyRole::kPrimary)
+      missing_->on_withdrawn(record.id, shape, gone.node.node);
   }
   if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
   if (record.first.is_held_back()) choose_put(record);
@@ -359,6 +378,10 @@ void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
                           const ObjectShape& shape, std::optional<PeerId> asker) {
   FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version, shape.origin)};
   const NodeId holder = tenures_.node(entry.tenure).node;
+  if (entry.gives_way()) {
+    if (on_give_way_) on_give_way_(holder, {record.id, shape.version});
+    return;
+  }
   std::optional<PeerId> peer = tenures_.peer(entry.tenure);
   if (entry.is_shared() && guards_records(holder)) {
     peer = nodes_.find(holder)->peer;
@@ -725,7 +748,7 @@ void Holdings::leave_broadcast(PeerId peer, ObjectRecord& record) {
 
 // Replaces what a tree has told the nodes.
 void Holdings::tell_copies_to_all(ObjectRecord& record) {
-  const bool is_complete = !may_miss(record.id);
+  const bool is_complete = knows_all_of(record.id);
   subscriptions_.for_each(record, [&](PeerId peer) {
     if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, is_complete);
   });
@@ -736,8 +759,20 @@ void Holdings::tell_copies_to_all(ObjectRecord& record) {
 }
 
 void Holdings::set_leading(bool is_leading) {
-  if (!std::exchange(is_leading_, is_leading) && is_leading && lacks_primaries_) {
-    records_to_sweep_ = objects_.end();
+  if (std::exchange(is_leading_, is_leading) || !is_leading) return;
+  if (subscriptions_.snapshots_owed() > 0) watches_to_sweep_ = subscriptions_.end();
+  if (lacks_primaries_) records_to_sweep_ = objects_.end();
+}
+
+void Holdings::end_turn(const ObjectId& id) {
+  turns_.end(id);
+  if (subscriptions_.snapshots_owed() == 0) return;
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return;
+  settle(objects_[number]);
+  for (uint32_t watch = objects_[number].watches; watch != 0; watch = subscriptions_[watch].next) {
+    if (subscriptions_[watch].owes_snapshot && subscriptions_.is_live(watch) && !may_miss(id))
+      give_snapshot(watch, true);
   }
 }
 
@@ -777,7 +812,7 @@ Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
     return std::unexpected(added.error());
   }
   // Who asks again is answered again: the first answer may be what it lost.
-  const bool is_complete = !may_miss(id);
+  const bool is_complete = knows_all_of(id);
   give_snapshot(added->watch, is_complete);
   if (!is_complete) subscriptions_.owe_snapshot(added->watch);
   return {};
@@ -859,7 +894,7 @@ uint32_t Holdings::sweep_watches(uint32_t work_max) {
     const Watch& watch = subscriptions_[next_watch_];
     if (watch.record == 0 || !subscriptions_.is_live(next_watch_)) continue;
     settle(objects_[watch.record]);
-    if (watch.owes_snapshot && !may_miss(objects_[watch.record].id))
+    if (watch.owes_snapshot && knows_all_of(objects_[watch.record].id))
       give_snapshot(next_watch_, true);
   }
   return work_;

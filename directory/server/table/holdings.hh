@@ -26,6 +26,7 @@
 #include "directory/server/table/spare_copies.hh"
 #include "directory/server/table/subscriptions.hh"
 #include "directory/server/table/tenures.hh"
+#include "directory/server/table/turns.hh"
 #include "directory/server/writes/removals.hh"
 
 namespace obj::directory {
@@ -61,24 +62,17 @@ class Holdings {
     return tenures_.ordered(node.tenure) > 0 || writers_.owes_frees(node.info.node.node);
   }
 
-  enum class Outcome : uint8_t {
-    kTaken,
-    kHidden,    // kept, but shown to nobody: it is deleted or replaced
-    kConflict,  // kept, but shown to nobody: another put of this id outranks it
-    kRefused,   // cannot be true (beyond the arena, sizes that disagree), or no room
-  };
   // The reports change one object each, in order. Stops after a report when `work_max` changes have
-  // been told; returns how many reports were handled. `outcome(index, Outcome)` is called for each.
-  template <class Tell>
+  // been told; returns how many reports were handled. It counts the refused ones.
   size_t apply(const Holder& holder, std::span<const CopyReport> reports, uint32_t work_max,
-               Tell&& outcome) {
+               uint32_t& refused) {
     work_ = 0;
     size_t done = 0;
     while (done < reports.size() && work_ < work_max) {
       const auto group = reports.subspan(done, std::min(kGroup, reports.size() - done));
       prefetch(group);
       for (size_t i = 0; i < group.size() && work_ < work_max; i++) {
-        outcome(done, apply_one(holder, group[i], hashes_[i]));
+        if (apply_one(holder, group[i], hashes_[i]) == Outcome::kRefused) refused++;
         done++;
       }
     }
@@ -154,15 +148,25 @@ class Holdings {
     erase_if_unused(number);
   }
 
-  // `listener` hears of each id that gets a second put, if one of the two is replacing or
-  // replicated. It must not use the table.
+  // `listener` hears of each id that gets a second put. It must not use the table.
   void set_on_rivals(std::function<void(const ObjectId&)> listener) {
     on_rivals_ = std::move(listener);
   }
-  // The same if the two puts disagree().
-  void set_on_disagreement(std::function<void(const ObjectId&)> listener) {
-    on_disagreement_ = std::move(listener);
+  // `tell` must make the holder stop serving the put. It must not use the table either.
+  void set_on_give_way(std::function<void(NodeId holder, const PutName&)> tell) {
+    on_give_way_ = std::move(tell);
   }
+  // Does that for each copy of a put that a newer one hides.
+  void make_hidden_give_way(const ObjectId& id);
+  // A put that a present member has keeps its name, also against a newer one. True at first.
+  void set_prefers_present(bool prefers) { prefers_present_ = prefers; }
+
+  Turns& turns() { return turns_; }
+  const Turns& turns() const { return turns_; }
+  // Subscribers that have come during the turn get their snapshot. REQUIRES: the id has a turn.
+  void end_turn(const ObjectId& id);
+  // For the puts of all open turns, and one more.
+  bool has_room() const { return objects() + turns_.size() < objects_max_; }
 
   // The owner of a put of the id that `access` may not change; kNoUser if there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
@@ -183,10 +187,12 @@ class Holdings {
   // kAnyId at first. When it gets less, the snapshots and promotions that were put off are due, and
   // done by sweep().
   void set_rebuild(Rebuild rebuild);
-  // A node has yet to report its copies, and one of them may be of this id.
+  // A node has yet to report its copies, and one of them may be of this id. A standby does not
+  // know who may have made a put.
   // REQUIRES: describe() or a like call has just looked at the id.
   bool may_miss(const ObjectId& id) const {
-    return rebuilding() && (rebuild_ == Rebuild::kAnyId || is_held_by_returning(id));
+    return !is_leading_ ||
+           (rebuilding() && (rebuild_ == Rebuild::kAnyId || is_held_by_returning(id)));
   }
   // The same for any id.
   bool may_miss_any() const;
@@ -208,6 +214,12 @@ class Holdings {
   }
 
  private:
+  enum class Outcome : uint8_t {
+    kTaken,
+    kHidden,   // kept, but shown to nobody: it is deleted, or another put has the name
+    kRefused,  // cannot be true (beyond the arena, sizes that disagree), or no room
+  };
+
   // As many cache misses as a core keeps in flight a few times over, and small in the first cache.
   static constexpr size_t kGroup = 64;
 
@@ -232,6 +244,7 @@ class Holdings {
                     Copies::Position own);
   Outcome hold_new(const Holder& holder, const CopyReport& report, ObjectRecord& record,
                    bool was_freed);
+  bool must_give_way(const Holder& holder, const CopyReport& report, ObjectRecord& record);
   void remove(const Holder& holder, const CopyReport& report, uint64_t hash);
 
   // In whose name a report counts. Nothing: it does not.
@@ -242,6 +255,9 @@ class Holdings {
   }
 
   bool rebuilding() const { return rebuild_ != Rebuild::kNone; }
+  bool knows_all_of(const ObjectId& id) const {
+    return !may_miss(id) && turns_.find(id) == nullptr;
+  }
   bool is_held_by_returning(const ObjectId& id) const;
   void drop_spare(const ObjectRecord& record, NodeId node);
   void list_one_spare(ObjectRecord& record, Copies::Position leaving);
@@ -306,14 +322,16 @@ class Holdings {
   SpareCopies spares_;
   Subscriptions subscriptions_;
   Broadcasts broadcasts_;
+  Turns turns_;
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   MissingPuts* missing_ = nullptr;
-  std::function<void(const ObjectId&)> on_rivals_;        // may be empty
-  std::function<void(const ObjectId&)> on_disagreement_;  // the same
+  std::function<void(const ObjectId&)> on_rivals_;           // may be empty
+  std::function<void(NodeId, const PutName&)> on_give_way_;  // the same
 
   Rebuild rebuild_ = Rebuild::kAnyId;
   bool is_leading_ = true;
+  bool prefers_present_ = true;
   bool lacks_primaries_ = false;   // puts without one were seen meanwhile
   TenureNumber heir_ = kNoTenure;  // of the last promotion
 

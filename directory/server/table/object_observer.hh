@@ -52,8 +52,8 @@ class MissingPuts {
 
   // A primary copy of any object is about to be removed with ChangeCause::kRetired.
   virtual void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
-  // The same for a copy of a put that another one hides.
-  virtual void on_retiring_hidden(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
+  // The same when its holder has withdrawn it.
+  virtual void on_withdrawn(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
   // True: a missing put outranks this one. DirectoryState::choose_put() follows when that ends.
   virtual bool holds_back(const ObjectId& id, const ObjectShape& put) = 0;
 };

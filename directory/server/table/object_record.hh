@@ -29,6 +29,8 @@ struct CopyEntry {
   static constexpr uint64_t kPromoting = 32;  // the holder was told to keep it as a primary
   // Only in a record's first copy: nothing is shown, because another put may come first.
   static constexpr uint64_t kHeldBack = 64;
+  // With kFreeing: another put has the name, and the holder was told to withhold this one instead.
+  static constexpr uint64_t kGivingWay = 128;
 
   static CopyEntry of(const Copy& copy, TenureNumber tenure) {
     return {copy.offset,
@@ -50,6 +52,8 @@ struct CopyEntry {
   bool is_shared() const { return (generation_and_flags & kShared) != 0; }
   bool is_sealed() const { return (generation_and_flags & kSealed) != 0; }
   bool freeing() const { return (generation_and_flags & kFreeing) != 0; }
+  bool gives_way() const { return (generation_and_flags & kGivingWay) != 0; }
+  bool is_deleted() const { return freeing() && !gives_way(); }
   bool promoting() const { return (generation_and_flags & kPromoting) != 0; }
   bool is_held_back() const { return (generation_and_flags & kHeldBack) != 0; }
   // Its holder was told something that it has not done yet, as far as we know.

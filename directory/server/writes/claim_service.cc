@@ -10,6 +10,19 @@ using wire::ClaimMessage;
 
 namespace {
 
+// The table refuses the report of a put that repeats one of these, also that of a hidden put.
+std::vector<uint32_t> origins_of(DirectoryState& state, const ObjectId& id) {
+  constexpr size_t kOriginsMax = 256;
+  std::vector<uint32_t> origins;
+  state.holdings().for_each_copy(id, [&](const ObjectShape& put, const Location& /*copy*/) {
+    if (origins.size() < kOriginsMax && std::ranges::count(origins, put.origin) == 0)
+      origins.push_back(put.origin);
+  });
+  return origins;
+}
+
+}  // namespace
+
 // A delete does not wait for an absent member, which may list a put just before it applies the
 // order. The withdrawal follows within a lease. A put that was made after the delete stays.
 NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Located& located) {
@@ -24,19 +37,6 @@ NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Locat
   return kNoNode;
 }
 
-// The table refuses the report of a put that repeats one of these, also that of a hidden put.
-std::vector<uint32_t> origins_of(DirectoryState& state, const ObjectId& id) {
-  constexpr size_t kOriginsMax = 256;
-  std::vector<uint32_t> origins;
-  state.holdings().for_each_copy(id, [&](const ObjectShape& put, const Location& /*copy*/) {
-    if (origins.size() < kOriginsMax && std::ranges::count(origins, put.origin) == 0)
-      origins.push_back(put.origin);
-  });
-  return origins;
-}
-
-}  // namespace
-
 ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
                            MemberService& members, DeleteCoordinator& deletes,
                            const CommitLog& commits)
@@ -46,7 +46,6 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
       members_(members),
       deletes_(deletes),
       commits_(commits) {
-  state_.holdings().add_observer(*this);
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = claims_.find(tombstone.id);
@@ -55,11 +54,8 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
     claim.deleted = std::max(claim.deleted, tombstone.version);
     // The end of a staged put is that of its claim, and not the reverse.
     if (claim.sealed == 0 || claim.is_staging) return;
-    const bool ends_replace =
-        claim.is_replacing && !tombstone.names_put() && tombstone.version == claim.sealed - 1;
-    // A delete spares an exclusive put that is not reported yet, whatever its version.
-    const bool may_reach = claim.is_replacing || tombstone.names_put();
-    if (ends_replace || (may_reach && tombstone.covers(claim.sealed))) claims_.erase(found);
+    const bool ends_replace = !tombstone.names_put() && tombstone.version == claim.sealed - 1;
+    if (ends_replace || tombstone.covers(claim.sealed)) claims_.erase(found);
   });
 }
 
@@ -67,15 +63,9 @@ bool ClaimService::on_message(NodeId from, std::span<const std::byte> message) {
   const auto request = decode_record<ClaimMessage>(message);
   if (!request || request->kind > ClaimMessage::Kind::kDone) return false;
   if (request->kind == ClaimMessage::Kind::kDone) {
-    on_done(from, request->id, request->number, request->version.has_value());
-    return true;
-  }
-  if (request->is_replacing) {
-    queue_.push_back({from, *request, state_.now_ns() + kQueueNs});
-  } else if (request->version) {
-    answer(from, *request, confirm(from, {request->id, *request->version}, request->node));
+    on_done(from, request->id, request->number);
   } else {
-    answer(from, *request, decide(from, request->id));
+    queue_.push_back({from, *request, state_.now_ns() + kQueueNs});
   }
   return true;
 }
@@ -86,64 +76,7 @@ void ClaimService::answer(NodeId node, const ClaimMessage& request, ClaimMessage
   nodes_.send(node, Topic::kClaims, encode_record(message).bytes());
 }
 
-ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
-  using enum ClaimMessage::Kind;
-  missing_.uncover({&id, 1});
-  const Located located = state_.describe(id);
-  if (const NodeId joining = withdrawing_holder(state_, id, located))
-    return {.kind = kRetry, .node = joining};
-  for (const auto& [holder, copy] : located.copies) {
-    // The claimant has no copy; its withdrawal is on its way.
-    if (holder.node == claimant || copy.state == CopyState::kPartial) continue;
-    return {.kind = kTaken, .node = holder.node};
-  }
-  if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
-  if (const NodeId silent = awaited_holder(id)) return {.kind = kRetry, .node = silent};
-  if (state_.holdings().may_miss(id) || !state_.members().is_present(claimant))
-    return {.kind = kRetry};
-  // Such a delete may have freed the id, and would then remove this put too.
-  if (deletes_.is_held_back()) return {.kind = kRetry};
-  if (deletes_.is_unfinished(id) || !members_.spread_clock()) return {.kind = kRetry};
-  const MissingObjects::Entry* const missing = missing_.find(id);
-  if (missing != nullptr && missing->loss_number == 0)
-    return {.kind = kRetry, .node = missing->node};
-
-  const auto claim = claims_.find(id);
-  if (claim != claims_.end() && (claim->second.node != claimant || claim->second.is_replacing)) {
-    return {.kind = kRetry, .node = claim->second.node};
-  }
-  ClaimMessage granted = grant(claimant, id, false);
-  granted.node = state_.members().likely_holder(id);
-  return granted;
-}
-
-// The second step of an exclusive put. Had the lost put given way sooner, a failure would have left
-// neither.
-ClaimMessage ClaimService::confirm(NodeId claimant, const PutName& winner, NodeId lost) {
-  using enum ClaimMessage::Kind;
-  if (state_.rebuilding() || !state_.members().is_present(claimant) ||
-      awaited_holder(winner.id) != kNoNode) {
-    return {.kind = kRetry, .version = winner.version};
-  }
-  state_.holdings().for_each_put(winner.id, [&](NodeId holder, Version put, const Copy& copy) {
-    // The grant names only one of the lost holders, and a new leader knows no other.
-    const Members::Entry* const member = state_.members().find(holder);
-    const bool was_lost = holder == lost || (member != nullptr && member->was_lost);
-    const bool has_returned = was_lost && copy.role == CopyRole::kPrimary;
-    if (has_returned && put <= state_.members().superseded_up_to(holder, winner.version))
-      deletes_.remove_put({winner.id, put});
-  });
-  return {.kind = deletes_.supersede(winner) ? kGranted : kRetry, .version = winner.version};
-}
-
-ClaimMessage ClaimService::grant(NodeId claimant, const ObjectId& id, bool is_replacing) {
-  const uint64_t ends_ns = state_.now_ns() + to_ns(state_.options().loss_timeout_ms);
-  claims_[id] = {claimant, ends_ns, 0, is_replacing, state_.peer_of(claimant)};
-  endings_.push_back({id, ends_ns});
-  return {.kind = ClaimMessage::Kind::kGranted};
-}
-
-// ---- replacing puts -----------------------------------------------------------------------------
+// ---- claims -------------------------------------------------------------------------------------
 
 void ClaimService::serve_queue() {
   for (Queued& queued : std::exchange(queue_, {})) {
@@ -164,14 +97,17 @@ ClaimMessage ClaimService::decide_replace(Queued& queued) {
       !members_.may_delete() || !members_.spread_clock() || !has_all_reports(queued)) {
     return {.kind = kRetry};
   }
+  if (const Turns::Turn* const turn = state_.holdings().turns().find(id))
+    return {.kind = kRetry, .node = turn->node};
   if (const NodeId rival = rival_of(queued)) return {.kind = kRetry, .node = rival};
   const UserId owner = deletes_.foreign_owner(id, queued.request.access);
   if (owner != kNoUser) return {.kind = kNotOwner, .owner = owner};
   const std::optional<Version> wanted = queued.request.version;
   ClaimMessage compared = wanted ? compare(id, *wanted) : ClaimMessage{.kind = kGranted};
   if (compared.kind != kGranted) return compared;
-  grant(queued.node, id, true);
-  claims_.at(id).condition = wanted;
+  const uint64_t ends_ns = state_.now_ns() + to_ns(state_.options().loss_timeout_ms);
+  claims_[id] = {queued.node, ends_ns, 0, state_.peer_of(queued.node), wanted};
+  endings_.push_back({id, ends_ns});
   compared.origins = origins_of(state_, id);
   return compared;
 }
@@ -190,7 +126,7 @@ bool ClaimService::is_reported(const PutName& put) {
       put.id, [&](NodeId, Version version, const Copy&) { return version == put.version; });
 }
 
-// As for a delete, a flush finds a put that has returned and whose report is still on its node.
+// As for a delete, a flush finds a pulled copy whose report is still on its node.
 bool ClaimService::has_all_reports(Queued& queued) {
   if (state_.has_reported_put(queued.request.id)) return true;
   if (queued.round == 0) queued.round = members_.flush(queued.request.id);
@@ -208,8 +144,7 @@ NodeId ClaimService::rival_of(const Queued& queued) {
     return supersedes || state_.members().is_present(claim.node) ? kNoNode : claim.node;
   }
   // A node asks again if a grant has come too late.
-  return claim.node == queued.node && claim.is_replacing && claim.sealed == 0 ? kNoNode
-                                                                              : claim.node;
+  return claim.node == queued.node && claim.sealed == 0 ? kNoNode : claim.node;
 }
 
 // kGranted: the object has that version.
@@ -220,19 +155,19 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
   const ObjectShape& shown = located.shape;
   if (const NodeId joining = withdrawing_holder(state_, id, located))
     return {.kind = kRetry, .node = joining};
-  if (const NodeId silent = awaited_holder(id, shown)) return {.kind = kRetry, .node = silent};
+  if (const NodeId silent = awaited_holder(id, shown.version))
+    return {.kind = kRetry, .node = silent};
   if (state_.holdings().may_miss(id) || (shown.version == 0 && deletes_.is_unfinished(id)))
     return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0 && missing->version > shown.version) {
     return {.kind = kRetry, .node = missing->node};
   }
-  const bool shows_replace = shown.attributes.is_replacing();
-  if (shown.version == wanted) return {.kind = kGranted, .shows_replace = shows_replace};
+  if (missing != nullptr && shown.version == 0) return {.kind = kLost, .node = missing->node};
+  if (shown.version == wanted) return {.kind = kGranted};
   return {.kind = kTaken,
           .version = shown.version,
-          .is_replaced = shows_replace && wanted != 0 && wanted < shown.version,
-          .shows_replace = shows_replace};
+          .is_replaced = wanted != 0 && replaces(shown, wanted)};
 }
 
 // ---- staged puts --------------------------------------------------------------------------------
@@ -240,7 +175,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
 ClaimService::Claim* ClaimService::find(const PutName& put) {
   const auto found = claims_.find(put.id);
   const bool is_it = found != claims_.end() && found->second.sealed == put.version;
-  return is_it && found->second.is_replacing ? &found->second : nullptr;
+  return is_it ? &found->second : nullptr;
 }
 
 bool ClaimService::begin_staging(NodeId node, const PutName& put) {
@@ -274,47 +209,30 @@ void ClaimService::end(const PutName& put) {
 
 // ---- the end of a claim -------------------------------------------------------------------------
 
-// A member that has been absent for the loss timeout no longer counts, also if its heartbeats pass.
-bool ClaimService::may_return(NodeId node) const {
-  const Members::Entry& entry = *state_.members().find(node);
-  const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
-  const bool is_overdue = away_ms >= state_.options().loss_timeout_ms &&
-                          state_.members().hears_half() && state_.restart_ns_left(node) == 0;
-  return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
-}
-
-// The member that a claim must wait for, because its put may outrank what the table shows.
-NodeId ClaimService::awaited_holder(const ObjectId& id, const ObjectShape& shown) const {
-  // A committed put will hide a plain one, also a newer one.
-  for (const NodeId node : commits_.unpublished(id, was_granted(shown) ? shown.version : 0)) {
-    if (!state_.members().is_absent(node) || may_return(node)) return node;
-  }
+NodeId ClaimService::awaited_holder(const ObjectId& id, Version shown) const {
   const Members& members = state_.members();
+  for (const NodeId node : commits_.unpublished(id, shown)) {
+    if (!members.is_absent(node) || members_.may_return(node)) return node;
+  }
   for (const auto& [node, held] : members.silent_holders(id)) {
-    const bool may_outrank =
-        was_granted(shown) ? held.put > shown.version : held.put != shown.version;
-    if ((held.put == 0 || may_outrank) && may_return(node)) return node;
+    if ((held.put == 0 || held.put > shown) && members_.may_return(node)) return node;
   }
   for (const NodeId node : members.unreported()) {
-    if (may_return(node)) return node;
+    if (members_.may_return(node)) return node;
   }
   return kNoNode;
 }
 
-void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm) {
+void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed) {
   std::erase_if(queue_, [&](const Queued& queued) {
     return sealed == 0 && queued.node == claimant && queued.request.id == id;
   });
   const auto found = claims_.find(id);
   if (found == claims_.end() || found->second.node != claimant) return;
   // The claim is that of the node's earlier replace, which has not ended.
-  if (found->second.is_replacing && found->second.sealed != 0) return;
+  if (found->second.sealed != 0) return;
   found->second.sealed = sealed;
-  if (sealed == 0) {
-    claims_.erase(found);
-  } else if (!found->second.is_replacing && !will_confirm) {
-    deletes_.supersede({id, sealed});
-  }
+  if (sealed == 0) claims_.erase(found);
 }
 
 // A writer owes nothing once its put is published. It may not have removed its own older record
@@ -322,8 +240,7 @@ void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed, 
 void ClaimService::on_disconnected(NodeId node) {
   std::vector<PutName> puts;
   for (const auto& [id, claim] : claims_) {
-    if (claim.node == node && claim.is_replacing && !claim.is_staging)
-      puts.push_back({id, claim.sealed});
+    if (claim.node == node && !claim.is_staging) puts.push_back({id, claim.sealed});
   }
   for (const PutName& put : puts) {
     const ObjectShape shown = state_.describe(put.id).shape;
@@ -339,14 +256,6 @@ void ClaimService::on_epoch() {
   queue_.clear();
 }
 
-void ClaimService::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
-  if (change.kind == ChangeKind::kRemoved || !change.shape.attributes->is_exclusive) return;
-  const auto found = claims_.find(change.id);
-  if (found == claims_.end() || found->second.node != change.location.node.node) return;
-  // The node sends kDone ahead of its report. Without it, this may be the report of an earlier put.
-  if (found->second.sealed == change.shape.version) claims_.erase(found);
-}
-
 void ClaimService::step(uint64_t now_ns) {
   if (!queue_.empty()) serve_queue();
   if (state_.rebuilding() || !state_.members().hears_half()) return;
@@ -355,7 +264,7 @@ void ClaimService::step(uint64_t now_ns) {
     if (found == claims_.end() || found->second.ends_ns > now_ns) continue;
     Claim& claim = found->second;
     // A replace may wait for its replicas for as long as its client likes.
-    if (claim.is_replacing && claim.sealed != 0 && state_.peer_of(claim.node) == claim.peer) {
+    if (claim.sealed != 0 && state_.peer_of(claim.node) == claim.peer) {
       claim.ends_ns = now_ns + to_ns(state_.options().loss_timeout_ms);
       endings_.push_back({found->first, claim.ends_ns});
       continue;

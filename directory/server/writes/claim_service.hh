@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/writes/claim_service.hh -- lets one exclusive or replacing put of an id be
-// sealed at a time.
+// directory/server/writes/claim_service.hh -- lets one replacing put of an id be sealed at a time.
 //
-// A node claims the id before it seals. The claim stands in for the object until its copy is
-// reported. Other claimants retry meanwhile, so a loser can read the winner's object at once. The
-// claim of a replacing put lasts until the removal of the older puts is decided, or the put has
-// failed, and such claims queue.
+// A node claims the id before it seals. The claim lasts until the removal of the older puts is
+// decided, or the put has failed. Other claims queue meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +22,11 @@
 
 namespace obj::directory {
 
+// A member that is joining and lists this put, although it is deleted; kNoNode: there is none.
+NodeId withdrawing_holder(DirectoryState& state, const ObjectId& id, const Located& located);
+
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
-class ClaimService : public DirectoryService, private ObjectObserver {
+class ClaimService : public DirectoryService {
  public:
   ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
                MemberService& members, DeleteCoordinator& deletes, const CommitLog& commits);
@@ -46,6 +46,9 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   // Ends the claim of the id, if it belongs to this put.
   void end(const PutName& put);
 
+  bool is_claimed(const ObjectId& id) const { return !claims_.empty() && claims_.contains(id); }
+  // The member that a claim must wait for, because its put may outrank what the table shows.
+  NodeId awaited_holder(const ObjectId& id, Version shown = 0) const;
   // Whether a delete of the id must wait.
   bool awaits_conditional_put(const ObjectId& id);
 
@@ -63,16 +66,15 @@ class ClaimService : public DirectoryService, private ObjectObserver {
 
   struct Claim {
     NodeId node = kNoNode;
-    uint64_t ends_ns = 0;  // by then its node has reported the object, or is lost
-    Version sealed = 0;    // 0: not yet
-    bool is_replacing = false;
+    uint64_t ends_ns = 0;          // by then its node has reported the object, or is lost
+    Version sealed = 0;            // 0: not yet
     std::optional<PeerId> peer{};  // the connection on which it was granted
     std::optional<Version> condition{};
     Version deleted = 0;  // the id was deleted up to this version since the grant
     bool is_staging = false;
     bool is_yielding = false;
   };
-  // The claim of a replacing put, before its answer.
+  // A claim before its answer.
   struct Queued {
     NodeId node;
     wire::ClaimMessage request;
@@ -84,21 +86,15 @@ class ClaimService : public DirectoryService, private ObjectObserver {
     uint64_t ends_ns;
   };
 
-  void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
-  wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
-  wire::ClaimMessage confirm(NodeId claimant, const PutName& winner, NodeId lost);
   wire::ClaimMessage decide_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);
   Claim* find(const PutName& put);
   bool is_reported(const PutName& put);
   NodeId rival_of(const Queued& queued);
-  wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
-  bool may_return(NodeId node) const;
-  NodeId awaited_holder(const ObjectId& id, const ObjectShape& shown = {}) const;
   void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
   void serve_queue();
-  void on_done(NodeId claimant, const ObjectId& id, Version sealed, bool will_confirm);
+  void on_done(NodeId claimant, const ObjectId& id, Version sealed);
 
   DirectoryState& state_;
   NodeChannel& nodes_;

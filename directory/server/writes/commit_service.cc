@@ -22,7 +22,6 @@ void CommitService::on_epoch() {
   keys_.clear();
   deciding_.clear();
   unsent_.clear();
-  repairs_ = 0;
   parts_.log.on_epoch();
 }
 
@@ -43,9 +42,11 @@ void CommitService::take(NodeId from, const commits::Begin& begin) {
   if (begin.source.location.node.node != from || !parts_.claims.begin_staging(from, put)) {
     return tell(from, commits::Refused{put});
   }
-  this->begin(begin.id, begin.source, false);
+  staging_[put] = {begin.source};
+  keys_[staged_key(put)] = put;
+  ask_reconciler(put, false);
   if (state_.decisions().is_failing()) return refuse(put, Why::kNotStored);
-  if (begin.source.shape.attributes.is_durable()) order(from, put, 0, false);
+  if (begin.source.shape.attributes.is_durable()) order(from, put, 0);
 }
 
 void CommitService::take(NodeId from, const commits::Staged& staged) {
@@ -70,7 +71,7 @@ void CommitService::take(NodeId from, const commits::Abort& abort) {
 
 bool CommitService::is_writer(NodeId node, const PutName& put) const {
   const auto found = staging_.find(put);
-  return found != staging_.end() && !found->second.is_repair && found->second.source_node() == node;
+  return found != staging_.end() && found->second.source_node() == node;
 }
 
 void CommitService::tell(NodeId node, const commits::ToNode& message) {
@@ -78,22 +79,6 @@ void CommitService::tell(NodeId node, const commits::ToNode& message) {
 }
 
 // ---- copies -------------------------------------------------------------------------------------
-
-void CommitService::begin(const ObjectId& id, const PutSource& source, bool is_repair) {
-  const PutName put{id, source.shape.version};
-  staging_[put] = {source, is_repair};
-  keys_[staged_key(put)] = put;
-  ask_reconciler(put, false);
-}
-
-// A pull would follow the directory to the put that is shown, so a hidden one is staged instead.
-void CommitService::begin_repair(const ObjectId& id, const PutSource& source) {
-  const PutName put{id, source.shape.version};
-  if (repairs_ == kRepairsMax || staging_.contains(put) || parts_.log.contains(put)) return;
-  if (parts_.replicas.reconciler().has_request(id)) return;  // the put may yet fail
-  repairs_++;
-  begin(id, source, true);
-}
 
 void CommitService::ask_reconciler(const PutName& put, bool is_withdrawn) {
   const Staging& staging = staging_.at(put);
@@ -112,14 +97,6 @@ std::optional<replication::PutView> CommitService::describe(const ObjectId& key)
   replication::PutView view = replication::view_of(shape);
   std::set<NodeId> holders = staging.confirmed;
   holders.insert(staging.source_node());
-  if (staging.is_repair) {
-    state_.holdings().for_each_copy(found->second.id,
-                                    [&](const ObjectShape& put, const Location& each) {
-                                      if (each.copy.role != CopyRole::kPrimary) return;
-                                      if (put == shape) holders.insert(each.node.node);
-                                      if (put != shape) view.rivals.push_back(each.node.node);
-                                    });
-  }
   view.primaries.assign(holders.begin(), holders.end());
   return view;
 }
@@ -135,10 +112,9 @@ bool CommitService::divert(NodeId node, const replication::ToNode& message) {
   const PutName put = found->second;
   if (given != nullptr) {
     if (given->action == replication::Action::kKeepForPut) {
-      order(node, put, given->number, given->may_drop);
+      order(node, put, given->number);
     }
-  } else if (staging_.at(put).is_repair ||
-             (replication::is_shortage(answer->code) && !parts_.claims.yield(put))) {
+  } else if (replication::is_shortage(answer->code) && !parts_.claims.yield(put)) {
     deciding_.emplace(put, 0);
   } else {
     replication::Answer named = *answer;
@@ -150,16 +126,16 @@ bool CommitService::divert(NodeId node, const replication::ToNode& message) {
 
 // A record looks like that of a published put. So the node owes its removal before it writes one,
 // and no restart, of the node or of the leader, can bring a put to light that was not committed.
-void CommitService::order(NodeId node, const PutName& put, uint64_t number, bool may_drop) {
+void CommitService::order(NodeId node, const PutName& put, uint64_t number) {
   Staging& staging = staging_.at(put);
-  const commits::Stage stage{put.id, staging.source, number, may_drop, staging.is_repair};
+  const commits::Stage stage{put.id, staging.source, number};
   // If the node has published the put, the order only asks for a confirmation.
   const bool is_published =
       state_.holdings().has_put(put.id, [&](NodeId holder, Version version, const Copy&) {
         return holder == node && version == put.version;
       });
   if (!is_published) staging.ordered.insert(node);
-  if (is_published || staging.is_repair || !staging.source.shape.attributes.is_durable()) {
+  if (is_published || !staging.source.shape.attributes.is_durable()) {
     return tell(node, stage);
   }
   unsent_.push_back({node, stage, parts_.members.owe(node, Tombstone::of_staged(put))});
@@ -168,7 +144,6 @@ void CommitService::order(NodeId node, const PutName& put, uint64_t number, bool
 // ---- decisions ----------------------------------------------------------------------------------
 
 void CommitService::step(uint64_t /*now_ns*/) {
-  parts_.rivals.step(std::bind_front(&CommitService::begin_repair, this));
   if (!state_.is_leading()) return;
   const Decisions& decisions = state_.decisions();
   while (!unsent_.empty() && decisions.is_stored_or_failing(unsent_.front().change)) {
@@ -187,20 +162,17 @@ void CommitService::decide(const PutName& put, uint64_t until_ns) {
   using enum wire::ClaimMessage::Kind;
   const Staging& staging = staging_.at(put);
   if (state_.decisions().is_failing()) return refuse(put, Why::kNotStored);
-  // A repair that falls short keeps what it has gained.
-  const auto is_confirmed = [&](NodeId node) { return staging.confirmed.contains(node); };
-  const bool has_gained = staging.is_repair && std::ranges::any_of(staging.ordered, is_confirmed);
-  if (!has_gained && staging.confirmed.size() < staging.source.shape.attributes->replicas) {
+  if (staging.confirmed.size() < staging.source.shape.attributes->replicas) {
     return refuse(put, Why::kAgain);
   }
-  const auto judged = staging.is_repair ? kGranted : parts_.claims.check_commit(put);
+  const auto judged = parts_.claims.check_commit(put);
   if (judged == kRetry && state_.now_ns() < until_ns) {
     deciding_.emplace(put, until_ns);
   } else if (judged != kGranted) {
     refuse(put, Why::kAgain);
   } else {
-    parts_.log.add({put, {staging.confirmed.begin(), staging.confirmed.end()}, staging.is_repair},
-                   staging.is_repair ? kNoNode : staging.source_node());
+    parts_.log.add({put, {staging.confirmed.begin(), staging.confirmed.end()}},
+                   staging.source_node());
     end(put);
   }
 }
@@ -221,11 +193,6 @@ void CommitService::on_disconnected(NodeId node) {
   for (auto next = staging_.begin(); next != staging_.end();) {
     auto& [put, staging] = *next++;
     staging.confirmed.erase(node);
-    // No delete would reach a record that the table does not show.
-    if (staging.is_repair && staging.ordered.erase(node) > 0 &&
-        staging.source.shape.attributes.is_durable()) {
-      parts_.members.owe(node, Tombstone::of_staged(put));
-    }
     if (staging.source_node() == node) refuse(PutName(put), Why::kAgain);
   }
   parts_.log.on_disconnected(node);
@@ -233,10 +200,8 @@ void CommitService::on_disconnected(NodeId node) {
 
 void CommitService::refuse(const PutName& put, Why why) {
   Staging& staging = staging_.at(put);
-  if (!staging.is_repair) {
-    tell(staging.source_node(), commits::Refused{put, why});
-    parts_.claims.end(put);
-  }
+  tell(staging.source_node(), commits::Refused{put, why});
+  parts_.claims.end(put);
   staging.confirmed.clear();
   end(put);
 }
@@ -245,12 +210,9 @@ void CommitService::refuse(const PutName& put, Why why) {
 void CommitService::end(const PutName& put) {
   const Staging& staging = staging_.at(put);
   for (const NodeId node : staging.ordered) {
-    if (staging.confirmed.contains(node)) continue;
-    staging.is_repair ? tell(node, commits::Drop{put})
-                      : parts_.members.order(node, Tombstone::of_staged(put));
+    if (!staging.confirmed.contains(node)) parts_.members.order(node, Tombstone::of_staged(put));
   }
   ask_reconciler(put, true);
-  if (staging.is_repair) repairs_--;
   keys_.erase(staged_key(put));
   deciding_.erase(put);
   staging_.erase(put);

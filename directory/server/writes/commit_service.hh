@@ -21,7 +21,6 @@
 #include "directory/server/replicas/replication_service.hh"
 #include "directory/server/writes/claim_service.hh"
 #include "directory/server/writes/commit_log.hh"
-#include "directory/server/writes/rival_puts.hh"
 
 namespace obj::directory {
 
@@ -35,7 +34,6 @@ class CommitService : public DirectoryService {
     ClaimService& claims;
     ReplicationService& replicas;
     CommitLog& log;
-    RivalPuts& rivals;
   };
 
   CommitService(DirectoryState& state, NodeChannel& channel, const Parts& parts);
@@ -55,13 +53,11 @@ class CommitService : public DirectoryService {
 
   // A comparison that stays open for so long ends the put's claim, so that its writer can fail.
   static constexpr uint64_t kCompareNs = 2'000'000'000;
-  static constexpr size_t kRepairsMax = 16;
 
   struct Staging {
     [[nodiscard]] NodeId source_node() const { return source.location.node.node; }
 
     PutSource source;
-    bool is_repair = false;        // it has no writer and no claim
     std::set<NodeId> ordered{};    // may have a staged copy
     std::set<NodeId> confirmed{};  // have one, on their present connection
   };
@@ -81,13 +77,11 @@ class CommitService : public DirectoryService {
     parts_.log.on_published(from, published);
   }
 
-  void begin(const ObjectId& id, const PutSource& source, bool is_repair);
-  void begin_repair(const ObjectId& id, const PutSource& source);
   bool is_writer(NodeId node, const PutName& put) const;
   void ask_reconciler(const PutName& put, bool is_withdrawn);
   std::optional<replication::PutView> describe(const ObjectId& key);
   bool divert(NodeId node, const replication::ToNode& message);
-  void order(NodeId node, const PutName& put, uint64_t number, bool may_drop);
+  void order(NodeId node, const PutName& put, uint64_t number);
   void decide(const PutName& put, uint64_t until_ns);
   void refuse(const PutName& put, Why why);
   void end(const PutName& put);
@@ -100,7 +94,6 @@ class CommitService : public DirectoryService {
   std::map<ObjectId, PutName> keys_;      // of those, by staged_key()
   std::map<PutName, uint64_t> deciding_;  // with the time at which each is refused
   std::deque<Unsent> unsent_;
-  size_t repairs_ = 0;
 };
 
 }  // namespace obj::directory

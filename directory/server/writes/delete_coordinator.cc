@@ -39,7 +39,6 @@ void DeleteCoordinator::on_epoch() {
   repeating_.clear();
   held_up_.clear();
   ending_.clear();
-  superseded_change_ = 0;
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
     for (const auto& [key, debt] : owed) {
@@ -100,14 +99,9 @@ void DeleteCoordinator::remove_older(const PutName& put) {
        .has_replicas = true});
 }
 
-void DeleteCoordinator::remove_put(const PutName& put) {
-  add({.request = {
-           .id = put.id, .expires = VersionClock::kObservedMax, .own = {.put = put.version}}});
-}
-
 void DeleteCoordinator::add(Delete open) {
   open.number = ++last_number_;
-  open.is_in_freed = open.request.own.put != 0 && !open.request.own.is_primary;
+  open.is_in_freed = open.request.own.put != 0;
   if (open.is_in_freed) freed_[open.request.id]++;
   open_.try_emplace(last_number_, std::move(open));
   arrived_.push_back(last_number_);
@@ -268,7 +262,7 @@ bool DeleteCoordinator::is_known(const Delete& open) {
 }
 
 bool DeleteCoordinator::is_unfinished(const ObjectId& id) const {
-  // Its node has withdrawn its copy, so the id looks free while the delete waits for a flush.
+  // Its node has withdrawn its copy, so the id looks free while the delete waits.
   if (freed_.contains(id)) return true;
   return latest_.contains(id) || (state_.decisions().is_failing() && state_.removals().is_owed(id));
 }
@@ -298,12 +292,12 @@ bool DeleteCoordinator::is_blind(const deletes::Request& request) {
 }
 
 void DeleteCoordinator::decide(Delete& open) {
-  leave_freed(open);
   const deletes::Request& request = open.request;
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
   const bool is_delete = request.called != 0 && open.replace.put.version == 0;
   if (hooks_.holds_up(request.id, is_delete)) return held_up_.push_back(open.number);
+  leave_freed(open);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
   if (open.refused_for == kNoUser && is_delete && is_blind(request))
     open.refused_for = deletes::kUnknownOwner;
@@ -354,17 +348,11 @@ void DeleteCoordinator::decide(Delete& open) {
   }
 }
 
-// An exclusive or conditional put may have succeeded only because of the request's first try.
+// A put may have succeeded only because of the request's first try.
 bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
   const Version called = std::max(request.called, request.own.put);
-  bool is_found = false;
-  state_.holdings().for_each_copy(
-      request.id, [&](const ObjectShape& put, const Location& /*location*/) {
-        const bool was_granted = put.attributes->is_exclusive || put.attributes.is_replacing();
-        is_found = is_found || (was_granted && put.version > called);
-      });
-  // The leader does not know what kind of put a silent member has.
-  return is_found ||
+  const auto is_later = [&](NodeId, Version put, const Copy&) { return put > called; };
+  return state_.holdings().has_put(request.id, is_later) ||
          std::ranges::any_of(state_.members().silent_holders(request.id),
                              [&](const auto& each) { return each.second.put > called; });
 }
@@ -485,27 +473,16 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   store(all.version != 0 ? all : open.own());
 }
 
-bool DeleteCoordinator::supersede(const PutName& winner) {
-  Members& members = state_.members();
-  for (const NodeId node : members.concerned_by(winner.id)) {
-    const std::optional<Members::Held> held = members.take_held(node, winner.id);
-    if (held && held->put >= winner.version) {
-      members.note_held(node, winner.id, *held);
-      continue;
-    }
-    if (!held && members.find(node)->are_copies_known) continue;
-    const Tombstone older{winner.id, members.superseded_up_to(node, winner.version)};
-    const Tombstone tombstone =
-        held && held->put != 0 ? Tombstone::of_put(winner.id, held->put, held->origin) : older;
-    if (tombstone.names_put()) {  // absent members may have read it from this one
-      members_.note_delete();
-      state_.removals().remember(tombstone, kNoNode, state_.now_ns());
-    }
-    members_.owe_and_order(node, tombstone);
-    if (tombstone.names_put()) superseded_change_ = state_.removals().last_change();
+void DeleteCoordinator::supersede(const PutName& winner) {
+  for (const auto& [node, held] : state_.members().silent_holders(winner.id)) {
+    if (held.put == 0 || held.put >= winner.version) continue;
+    state_.members().take_held(node, winner.id);
+    const Tombstone lost = Tombstone::of_put(winner.id, held.put, held.origin);
+    members_.note_delete();
+    // Absent members may have read it from this one.
+    state_.removals().remember(lost, kNoNode, state_.now_ns());
+    members_.owe_and_order(node, lost);
   }
-  members_.owe_unreported(Tombstone::of_older(winner));
-  return state_.decisions().is_stored_or_failing(superseded_change_);
 }
 
 // ---- ending -------------------------------------------------------------------------------------

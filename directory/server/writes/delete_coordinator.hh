@@ -56,13 +56,8 @@ class DeleteCoordinator : public DirectoryService {
   void on_order(NodeId node, const FreeOrder& order);
   // See MemberService::Events.
   void on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied);
-  // Removes one put on all nodes.
-  void remove_put(const PutName& put);
-  // An exclusive put has won. Older puts of the id give way on members that could not show them.
-  // Returns false until the store has that decision.
-  bool supersede(const PutName& winner);
-  // Deletes wait for a member or for the store. Their nodes have already removed their own puts.
-  bool is_held_back() { return !arrived_.empty() && !may_decide(); }
+  // This put has succeeded, so the lost members that have an older one remove that on their return.
+  void supersede(const PutName& winner);
   // The table has lost a put that may return: a holder has neither removed it nor owes that.
   bool is_unfinished(const ObjectId& id) const;
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
@@ -165,7 +160,7 @@ class DeleteCoordinator : public DirectoryService {
   uint64_t last_number_ = 0;
   std::map<NodeId, size_t> open_of_;                                             // by asker
   FlatMap<ObjectId, uint64_t, SeededIdHash> latest_{0, SeededIdHash::random()};  // that is ordered
-  // The deletes in `arrived_` and `flushing_` whose node has withdrawn a copy that is no primary.
+  // The deletes that are not decided yet, and whose node has withdrawn its copy.
   FlatMap<ObjectId, uint32_t, SeededIdHash> freed_{0, SeededIdHash::random()};
   std::deque<uint64_t> arrived_;
   std::deque<uint64_t> flushing_;
@@ -173,7 +168,6 @@ class DeleteCoordinator : public DirectoryService {
   Hooks hooks_;
   std::vector<uint64_t> held_up_;
   std::vector<uint64_t> ending_;
-  uint64_t superseded_change_ = 0;  // of the store
   bool is_behind_ = false;
   bool is_removing_ = false;  // the table's orders answer a delete, and not a late report
   std::set<std::pair<NodeId, PutName>> named_;  // ticket readers that were ordered without a delete

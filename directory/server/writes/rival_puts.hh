@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/writes/rival_puts.hh -- watches the ids that have two puts. It removes what a
-// published replacing put has replaced, and finds the replicated puts that are hidden and lack a
-// copy.
+// published replacing put has replaced, and makes any other hidden put give way.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <unordered_set>
-#include <vector>
 
 #include "base/containers/seeded_id_hash.hh"
 #include "directory/server/table/directory_state.hh"
@@ -20,12 +17,9 @@ namespace obj::directory {
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class RivalPuts {
  public:
-  using Repair = std::function<void(const ObjectId& id, const PutSource& source)>;
-
   RivalPuts(DirectoryState& state, DeleteCoordinator& deletes);
 
-  // Calls `repair` for a hidden put that lacks a copy, and again for as long as it does.
-  void step(const Repair& repair);
+  void step();
 
  private:
   // A writer normally asks for the removal well within this time, so it is not ordered twice.
@@ -37,9 +31,7 @@ class RivalPuts {
     uint64_t at_ns;
   };
 
-  bool examine(const ObjectId& id, const Repair& repair);
-  size_t count_holders(const ObjectId& id, const ObjectShape& put,
-                       const std::vector<PutSource>& copies) const;
+  bool examine(const ObjectId& id);
 
   DirectoryState& state_;
   DeleteCoordinator& deletes_;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/put/exclusive_puts.hh -- asks the leader whether an exclusive or replacing put may be
-// sealed.
+// node/put/replace_claims.hh -- asks the leader whether a replacing put may be sealed.
 #pragma once
 
 #include <cstddef>
@@ -21,10 +20,9 @@
 
 namespace obj {
 
-// What an exclusive or a replacing put asks of the leader.
+// What a replacing put asks of the leader.
 struct PutClaim {
   ObjectId id;
-  bool is_replacing = false;
   std::optional<Version> if_version{};  // that the object must have; 0: there must be none
   Access access{};                      // of the client that replaces
   bool is_staged = false;               // it needs other nodes or storage before it is published
@@ -41,10 +39,8 @@ inline std::string mismatch_text(Version found, Version wanted) {
 struct ClaimAnswer {
   Result<void> grant{};
   std::string why{};
-  uint32_t lost = 0;           // of an exclusive put: a lost node whose put it would supersede
-  Version shown = 0;           // of a comparison that has failed
-  bool is_replaced = false;    // the same: that put has replaced the version that was asked for
-  bool shows_replace = false;  // of any comparison: the object is a replace that stands
+  Version shown = 0;         // of a comparison that has failed
+  bool is_replaced = false;  // the same: that put has replaced the version that was asked for
   std::vector<uint32_t> origins{};  // of a replace's grant: those of the id's other puts
 };
 // Returns the version that the put has taken, or 0.
@@ -53,25 +49,21 @@ using ClaimCallback = std::function<Version(const ClaimAnswer&)>;
 // The directory's side is directory/server/writes/claim_service.hh.
 //
 // Lifetime: `directory` and `floors` must outlive it.  Threads: the reactor thread.
-class ExclusivePuts : private directory::TopicListener {
+class ReplaceClaims : private directory::TopicListener {
  public:
-  ExclusivePuts(directory::DirectoryClient& directory, VersionFloors& floors, TimerQueue& timers)
+  ReplaceClaims(directory::DirectoryClient& directory, VersionFloors& floors, TimerQueue& timers)
       : directory_(directory),
         floors_(floors),
-        pending_(timers, std::bind_front(&ExclusivePuts::decide, this)) {
+        pending_(timers, std::bind_front(&ReplaceClaims::decide, this)) {
     directory_.listen(directory::Topic::kClaims, *this);
-    floors_.set_on_refused(std::bind_front(&ExclusivePuts::check_floor, this));
+    floors_.set_on_refused(std::bind_front(&ReplaceClaims::check_floor, this));
   }
-  ~ExclusivePuts() override { floors_.set_on_refused(nullptr); }
+  ~ReplaceClaims() override { floors_.set_on_refused(nullptr); }
 
   // Asks for the right to seal a put. `done` is called once, never from inside this call. kExists:
-  // another node has the id, or it has another version. kTimeout: undecided by the deadline, or
+  // the object has another version. kNotFound: it is lost. kTimeout: undecided by the deadline, or
   // after 5 s. It may also get refusal_for().
   void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
-  // The exclusive put has all its copies, so the put of that lost node gives way. `done` is called
-  // when the leader has heard of that, never from inside this call.
-  void supersede(const directory::PutName& put, directory::NodeId lost,
-                 const std::function<void()>& done);
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -80,14 +72,11 @@ class ExclusivePuts : private directory::TopicListener {
   static constexpr uint64_t kGrantNs = 500'000'000;
 
   struct Pending {
-    bool is_second_step() const { return lost != directory::kNoNode; }
-
     PutClaim put;
     ClaimCallback done;
-    directory::NodeId lost = directory::kNoNode;  // whose put it supersedes
-    std::optional<Version> floor{};               // it only checks this floor
-    uint64_t asked_ns = 0;                        // the last time
-    std::optional<directory::Epoch> epoch{};      // of the leader that was asked
+    std::optional<Version> floor{};           // it only checks this floor
+    uint64_t asked_ns = 0;                    // the last time
+    std::optional<directory::Epoch> epoch{};  // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
     directory::wire::ClaimMessage answer{};  // the last one; kClaim: none
   };
@@ -96,7 +85,7 @@ class ExclusivePuts : private directory::TopicListener {
   void check_floor(const ObjectId& id, Version floor);
   void decide(uint64_t cookie, bool is_late);
   void ask(uint64_t cookie);
-  void end_claim(const ObjectId& id, Version taken, bool has_second_step);
+  void end_claim(const ObjectId& id, Version taken);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;
