@@ -824,47 +824,24 @@ void Node::drain_storage(const std::function<bool()>& may_drain, Unsafe which) {
 }
 
 // What is on its way to storage comes there: the tier ends its writes before it closes.
-Node::Unstored Node::held_by_memory_alone() const {
-  constexpr size_t kChunk = 256;
-  std::vector<Placement> chunk(kChunk);
-  Holding held;
+void Node::tell_losses() const {
+  const ObjectStore& store = core_.store();
   uint64_t kept = 0;
-  uint32_t cursor = 0;
-  while (const size_t found = core_.store().list_sealed(cursor, chunk)) {
-    for (const Placement& each : std::span(chunk).first(found)) {
-      const bool is_stored = storage_ && storage_->storage().find(each.id) != nullptr;
-      if (is_stored || each.role == CopyRole::kSecondary) continue;
-      held.objects++;
-      held.bytes += extent_bytes(each);
-      const auto sight = core_.store().look(each.ref);
-      if (sight && sight->is_kept && !sight->is_being_spilled) kept++;
-    }
+  for (uint32_t slot = 0; slot < store.table().first_unused(); slot++) {
+    const auto object = store.look_at_slot(slot);
+    if (!object || !object->sealed || !object->is_kept || object->is_being_spilled) continue;
+    if (!storage_ || storage_->storage().find(object->placement.id) == nullptr) kept++;
   }
-  for (const Placement& each : core_.store().withheld().list(SIZE_MAX)) {
-    held.objects++;
-    held.bytes += extent_bytes(each);
+  for (const Placement& each : store.withheld().list(SIZE_MAX)) {
     if (each.attributes.is_kept()) kept++;
   }
-  const Holding& being_spilled = core_.store().ledger().being_spilled;
-  return {{held.objects - being_spilled.objects, held.bytes - being_spilled.bytes}, kept};
-}
-
-void Node::tell_losses() const {
-  const auto [lost, kept] = held_by_memory_alone();
-  if (kept > 0) {
-    log::error("kept_objects_lost",
-               {{"objects", kept},
-                {"note", "this node's copies of these kept objects end with this process"},
-                {"mend",
-                 "give other nodes room, run `objctl drain` before a "
-                 "stop, or set a spill_directory and drain_to_disk = kept"}});
-  }
-  if (lost.objects == 0) return;
-  log::warn("objects_left_in_memory",
-            {{"objects", lost.objects},
-             {"bytes", lost.bytes},
-             {"note", "not in storage: they end with this process"},
-             {"mend", "with a spill_directory, drain_to_disk = true keeps them"}});
+  if (kept == 0) return;
+  log::error("kept_objects_lost",
+             {{"objects", kept},
+              {"note", "this node's copies of these kept objects end with this process"},
+              {"mend",
+               "give other nodes room, run `objctl drain` before a "
+               "stop, or set a spill_directory and drain_to_disk = kept"}});
 }
 
 void Node::turn_cluster(int sleep_ms_max) {

@@ -106,11 +106,6 @@ class Node : private HelloHandler, private LineEvents {
   void end_connections();
   void give_back_memory();
   void drain_storage(const std::function<bool()>& may_drain, Unsafe which);
-  struct Unstored {
-    Holding all;
-    uint64_t kept_objects;
-  };
-  Unstored held_by_memory_alone() const;
   void tell_losses() const;
   void hear_of_deletes(const Inheritance* inheritance);
   void say_goodbye(NodeStop& stop, bool has_lost);

@@ -2,6 +2,7 @@
 #include "store/inventory.hh"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/check.hh"
@@ -67,22 +68,28 @@ Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_
 
 Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
   if (has_storage() || entry.role == CopyRole::kSecondary) return Safety::kOnlyCopy;
-  if (entry.retention == Retention::kKeep) return Safety::kKept;
-  return entry.retention == Retention::kCache ? Safety::kExpendable : Safety::kOnlyCopy;
+  return entry.retention == Retention::kKeep ? Safety::kKept : Safety::kExpendable;
 }
 
-// Not inlined: their map would cost every other object a large stack frame.
-[[gnu::noinline]] void Inventory::enter_kept(ObjectEntry& entry) {
-  entry.used_at = recency_.next_stamp();
-  lists_.kept.push_back(entry);
-  lists_.kept_by_scope[puts_[slot_of(entry)].attributes->scope].add(entry.size_bytes);
-}
-
-[[gnu::noinline]] void Inventory::leave_kept(ObjectEntry& entry) {
-  lists_.kept.erase(lists_.kept.iterator_to(entry));
-  const auto held = lists_.kept_by_scope.find(puts_[slot_of(entry)].attributes->scope);
+// Not inlined: the map would cost every other object a large stack frame.
+[[gnu::noinline]] void Inventory::count_in_scope(const ObjectEntry& entry, bool is_added) {
+  const ScopeId scope = puts_[slot_of(entry)].attributes->scope;
+  if (scope == kNoScope) return;
+  if (is_added) return lists_.kept_by_scope[scope].add(entry.size_bytes);
+  const auto held = lists_.kept_by_scope.find(scope);
   take_from(held->second, entry.size_bytes);
   if (held->second.objects == 0) lists_.kept_by_scope.erase(held);
+}
+
+[[gnu::always_inline]] inline void Inventory::enter_kept(ObjectEntry& entry) {
+  entry.used_at = recency_.next_stamp();
+  lists_.kept.push_back(entry);
+  if (puts_[slot_of(entry)].attributes) count_in_scope(entry, true);
+}
+
+[[gnu::always_inline]] inline void Inventory::leave_kept(ObjectEntry& entry) {
+  lists_.kept.erase(lists_.kept.iterator_to(entry));
+  if (!lists_.kept_by_scope.empty()) count_in_scope(entry, false);
 }
 
 [[gnu::always_inline]] inline void Inventory::count(const ObjectEntry& entry) {
@@ -203,10 +210,10 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   entry.creator = spec.creator;
   entry.used_at = recency_.now();
   entry.role = spec.role;
-  entry.retention = spec.attributes ? spec.attributes->retention : Retention::kDefault;
+  entry.retention = spec.attributes.is_cache() ? Retention::kCache : Retention::kKeep;
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
-  if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
-  if (ranks_copies_ && spec.role == CopyRole::kSecondary) rank_new_copy(spec, entry);
+  if (entry.safety == Safety::kExpendable) has_had_cache_ = true;
+  if (has_had_cache_ && spec.role == CopyRole::kSecondary) rank_new_copy(spec, entry);
   puts_.add(slot, spec);
   entry.place = Place::kUnsealed;
   count(entry);
@@ -218,7 +225,7 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   return ref;
 }
 
-bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept) {
+bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset) {
   const uint64_t size_bytes = transfer_bytes(spec.data_bytes, spec.metadata_bytes);
   ObjectEntry& entry = entries_.create(ref.slot);
   entry.is_in_file = offset >= arena_bytes();
@@ -233,10 +240,6 @@ bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bo
   ledger_.free_bytes = extents_.free_bytes();
   table_.steer(ref);
   enlist(spec, ref.slot);
-  if (is_kept) {
-    entry.retention = Retention::kKeep;
-    entry.safety = safety_of_only_copy(entry);
-  }
   return true;
 }
 
@@ -301,12 +304,18 @@ Placement Inventory::seal(uint32_t slot) {
   lists_.unsealed.remove(entry);
   if (entry.creator <= kClientSessionMax) puts_[slot].version = puts_.clock().stamp();
   entry.creator = 0;
-  if (entry.sealed_place() == Place::kEvictable) {
+  // The two places of nearly all puts and pulls are inlined, each with only its own accounts.
+  const Place place = entry.sealed_place();
+  if (place == Place::kKept) {
+    entry.place = Place::kKept;
+    count(entry);
+    enter_kept(entry);
+  } else if (place == Place::kEvictable) {
     entry.place = Place::kEvictable;
     count(entry);
     enter_evictable(entry);
   } else {
-    enter(entry, entry.sealed_place());
+    enter(entry, place);
   }
   table_.seal(slot);
   Placement sealed = placement(slot);
@@ -385,7 +394,7 @@ void Inventory::set_safety(uint32_t slot, Safety safety) {
   if (made_way && place == Place::kEvictable) recency_.make_coldest(entry);
 }
 
-void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
+void Inventory::set_role(uint32_t slot, CopyRole role) {
   ObjectEntry& entry = entries_[slot];
   const Place place = entry.place;
   OBJ_CHECK(entry.is_indexed && place != Place::kUnsealed && place != Place::kWithdrawn);
@@ -394,9 +403,8 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   leave(entry);
   const bool is_new_role = entry.role != role;
   entry.role = role;
-  entry.retention = retention;
   if (!has_record) entry.safety = safety_of_only_copy(entry);
-  if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
+  if (entry.safety == Safety::kExpendable) has_had_cache_ = true;
   enter_with_its_age(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
   for (ChangeListener* const listener : listeners_.all())
@@ -406,7 +414,7 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
 void Inventory::expect_reader(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(entry.place == Place::kEvictable);
-  if (entry.safety >= Safety::kNewCopy) end_special_rank(entry);
+  if (entry.safety == Safety::kNewCopy) end_new_rank(entry);
   OBJ_CHECK(entry.worth() == Worth::kClean);
   recency_.expect_reader(entry);
 }
@@ -420,7 +428,7 @@ void Inventory::use(ObjectEntry& entry) {
 void Inventory::refresh(ObjectEntry& entry) {
   if (entry.place == Place::kEvictable) {
     recency_.touch(entry);
-    if (entry.safety == Safety::kNewCopy) end_special_rank(entry);
+    if (entry.safety == Safety::kNewCopy) end_new_rank(entry);
   } else if (entry.place == Place::kKept) {
     entry.used_at = recency_.next_stamp();
     lists_.kept.splice(lists_.kept.end(), lists_.kept, lists_.kept.iterator_to(entry));
@@ -432,34 +440,20 @@ void Inventory::refresh(ObjectEntry& entry) {
 [[gnu::noinline]] void Inventory::rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const {
   if (has_storage() || entry.is_apart()) return;
   const uint64_t since = allocated_bytes_ - std::min(allocated_bytes_, ledger_.capacity_bytes);
-  if (!evicted_copies_.has_since(spec.id, since)) {
-    if (has_had_cache_) entry.safety = Safety::kNewCopy;
-  } else if (!spec.spares_only_copies && !recency_.entries(Tier::kOnlyCopy).empty()) {
-    entry.safety = Safety::kWantedCopy;
-  }
+  if (!evicted_copies_.has_since(spec.id, since)) entry.safety = Safety::kNewCopy;
 }
 
 // Among copies alone the order is plain LRU, and nothing needs to be remembered.
 void Inventory::remember_copy(uint32_t slot) {
-  if (has_storage() || (!has_had_cache_ && recency_.entries(Tier::kOnlyCopy).empty())) return;
+  if (has_storage() || !has_had_cache_) return;
   evicted_copies_.add(table_.placement(slot).id, allocated_bytes_);
-  ranks_copies_ = true;
 }
 
-// REQUIRES: it is a secondary copy in the recency list.
-[[gnu::noinline]] void Inventory::end_special_rank(ObjectEntry& entry) {
-  if (is_unspilled_cache(entry)) unspilled_cache_bytes_ -= entry.size_bytes;
+// REQUIRES: it is a new copy in the recency list.
+[[gnu::noinline]] void Inventory::end_new_rank(ObjectEntry& entry) {
   recency_.remove(entry);
   entry.safety = Safety::kOnlyCopy;
   recency_.add_by_stamp(entry);
-}
-
-void Inventory::cool_copies(uint64_t stamp, uint32_t count_max) {
-  for (uint32_t count = 0; count < count_max; count++) {
-    ObjectEntry* const copy = recency_.coldest(Tier::kWantedCopy);
-    if (copy == nullptr || copy->used_at > stamp) return;
-    end_special_rank(*copy);
-  }
 }
 
 // ---- leaving ------------------------------------------------------------------------------------
@@ -666,9 +660,12 @@ void Inventory::check_lists() const {
   for (const ObjectEntry& entry : lists_.owner_pinned)
     OBJ_CHECK(entry.place == Place::kOwnerPinned);
   OBJ_CHECK(lists_.kept.size() == ledger_.kept_in_place.objects);
-  uint64_t kept_bytes = 0;
-  for (const auto& [scope, held] : lists_.kept_by_scope) kept_bytes += held.bytes;
-  OBJ_CHECK(kept_bytes == ledger_.kept_in_place.bytes);
+  std::map<ScopeId, Holding> kept_by_scope;
+  for (const ObjectEntry& entry : lists_.kept) {
+    const ScopeId scope = puts_[slot_of(entry)].attributes->scope;
+    if (scope != kNoScope) kept_by_scope[scope].add(entry.size_bytes);
+  }
+  OBJ_CHECK(kept_by_scope == lists_.kept_by_scope);
   OBJ_CHECK(unspilled_cache == unspilled_cache_bytes_);
   Holding unsealed;
   for (const auto& [session, creator] : lists_.unsealed.creators()) {

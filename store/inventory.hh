@@ -68,9 +68,9 @@ class Inventory {
   // exceptions. If it was spilled because it was in the way, it becomes the coldest, so that it is
   // found to be gone first. If storage did not take it, the warmest, so that others are tried.
   void set_safety(uint32_t slot, Safety safety);
-  // Sealed and in the index. An only copy takes the safety that suits its new role and retention;
-  // another primary must stay one. It keeps its age.
-  void set_role(uint32_t slot, CopyRole role, Retention retention);
+  // Sealed and in the index. An only copy takes the safety that suits its new role; another
+  // primary must stay one. It keeps its age.
+  void set_role(uint32_t slot, CopyRole role);
 
   // REQUIRES: the slot is not Free.
   ObjectEntry& entry(uint32_t slot) { return entries_[slot]; }
@@ -129,7 +129,7 @@ class Inventory {
   // Taking over the objects of a predecessor: see store/succession.hh.
   void populate_entries(uint32_t count) const { entries_.populate(count); }
   // As add(), with this slot, generation and offset. False: that place is not to be had.
-  bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept);
+  bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset);
   // Unsealed and unlinked -> withdrawn.
   void withdraw_unsealed(uint32_t slot);
 
@@ -140,8 +140,6 @@ class Inventory {
   void use(ObjectEntry& entry);
   // Somebody has asked for it without reading it here. That makes it the warmest.
   void refresh(ObjectEntry& entry);
-  // The wanted copies that were not used since that stamp become ordinary ones, at most so many.
-  void cool_copies(uint64_t stamp, uint32_t count_max);
 
   // REQUIRES: as ObjectTable::show_ready(); in the index.
   void show_ready(uint32_t slot, uint64_t ready_bytes) {
@@ -203,7 +201,7 @@ class Inventory {
   }
   Safety safety_of_only_copy(const ObjectEntry& entry) const;
   void rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const;
-  void end_special_rank(ObjectEntry& entry);
+  void end_new_rank(ObjectEntry& entry);
   void remember_copy(uint32_t slot);
   void count(const ObjectEntry& entry);
   void uncount(const ObjectEntry& entry);
@@ -214,6 +212,7 @@ class Inventory {
   void enter_evictable(ObjectEntry& entry);
   void enter_with_its_age(ObjectEntry& entry, Place place);
   void leave_evictable(ObjectEntry& entry);
+  void count_in_scope(const ObjectEntry& entry, bool is_added);
   void enter_kept(ObjectEntry& entry);
   void leave_kept(ObjectEntry& entry);
   void enter(ObjectEntry& entry, Place place);
@@ -237,7 +236,6 @@ class Inventory {
   StoreListeners listeners_;
   const TakenIds* taken_ = nullptr;  // by storage; null: there is no storage
   bool has_had_cache_ = false;       // a cache primary, without storage
-  bool ranks_copies_ = false;        // that, or evicted_copies_ is in use
   EvictedCopies evicted_copies_;
   uint64_t unspilled_cache_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;

@@ -33,8 +33,8 @@ enum class Place : uint8_t {
 // reserve are in the reserve, too.
 struct ObjectEntry : Extent {
   Place place = Place::kUnsealed;
-  CopyRole role : 2 = CopyRole::kPrimary;         // a secondary may become a primary
-  Retention retention : 2 = Retention::kDefault;  // that of its put, unless keep() raised it
+  CopyRole role : 2 = CopyRole::kPrimary;      // a secondary may become a primary
+  Retention retention : 2 = Retention::kKeep;  // that of its put
   // In one byte, so that the whole fits a cache line.
   Safety safety : 3 = Safety::kOnlyCopy;
   bool is_in_the_way : 1 = false;  // to be spilled so that a large object fits
@@ -58,9 +58,7 @@ struct ObjectEntry : Extent {
            safety != Safety::kSpilled;
   }
   // Whether it may leave memory if nobody holds it. REQUIRES: it is evictable.
-  bool may_go(bool has_storage) const {
-    return safety != Safety::kKept && (!has_storage || worth() == Worth::kClean);
-  }
+  bool may_go() const { return worth() == Worth::kClean; }
   // The first owner pin moves it to kOwnerPinned.
   bool awaits_owner() const { return place == Place::kEvictable || place == Place::kKept; }
   // Whether the part of the arena that is everybody's has nothing of it.
@@ -170,7 +168,7 @@ struct PlaceLists {
   Unsealed unsealed;
   PlaceList owner_pinned;
   PlaceList kept;                            // those used or kept last come last
-  std::map<ScopeId, Holding> kept_by_scope;  // the same objects, summed up
+  std::map<ScopeId, Holding> kept_by_scope;  // those of them that have a scope, summed up
   PlaceList withdrawn;
   // Those that may be dropped come first, and those whose safety has changed last.
   PlaceList withheld;

@@ -41,12 +41,10 @@ enum class Safety : uint8_t {
   kExpendable,  // a cache object: it may go
   // Of a secondary copy on a node without storage, if the store ranks it apart: see Tier.
   kNewCopy,
-  kWantedCopy,
 };
 
-// What losing an object from memory costs, and so in which order objects leave it: nothing, since
-// another node or a spill record has it, or it is expendable (kClean); or the object (kOnlyCopy),
-// which is why it is being spilled first where there is storage (kBeingSpilled).
+// Whether an object may leave memory. A clean one may: another node or a spill record has it, or it
+// is expendable. An only copy must be spilled first.
 enum class Worth : uint8_t { kClean, kOnlyCopy, kBeingSpilled };
 
 // The parts of the worths, in the order in which objects leave.
@@ -54,13 +52,11 @@ enum class Tier : uint8_t {
   kNewCopy,  // Worth::kClean: a copy that was used once, on a node that holds cache objects
   kClean,
   kOnlyCopy,
-  kWantedCopy,  // Worth::kOnlyCopy: a copy that had to be pulled again soon after its eviction
   kBeingSpilled,
 };
-inline constexpr size_t kTiers = 5;
-inline constexpr std::array kTierOfSafety{Tier::kOnlyCopy,  Tier::kBeingSpilled, Tier::kClean,
-                                          Tier::kOnlyCopy,  Tier::kClean,        Tier::kNewCopy,
-                                          Tier::kWantedCopy};
+inline constexpr size_t kTiers = 4;
+inline constexpr std::array kTierOfSafety{Tier::kOnlyCopy, Tier::kBeingSpilled, Tier::kClean,
+                                          Tier::kOnlyCopy, Tier::kClean,        Tier::kNewCopy};
 constexpr Tier tier_of(CopyRole role, Safety safety) {
   if (role == CopyRole::kSecondary && safety < Safety::kNewCopy) return Tier::kClean;
   return kTierOfSafety[static_cast<size_t>(safety)];
@@ -92,7 +88,6 @@ struct CreateSpec {
   CopyRole role = CopyRole::kPrimary;
   uint32_t origin = 0;                // the put that this will be a copy of; 0: a put of its own
   Safety safety = Safety::kOnlyCopy;  // kSpilled: it comes from its spill record
-  bool spares_only_copies = false;    // fail rather than drop an only copy
   bool is_urgent = false;             // it cannot wait for a spill or for another node
   Version version = 0;  // of that put; a client's object gets its own when it is sealed
   AttributesRef attributes{};

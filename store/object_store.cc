@@ -142,13 +142,6 @@ inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session)
   return inventory_.seal(ref.slot);
 }
 
-bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
-  if (!table().holds(ref)) return false;
-  const AttributesRef& attributes = inventory_.puts()[ref.slot].attributes;
-  return attributes && attributes->is_exclusive && check_creator(ref, session) &&
-         inventory_.entry(ref.slot).is_indexed;
-}
-
 bool ObjectStore::is_creating_cache(SessionId session) const {
   const auto& creators = inventory_.lists().unsealed.creators();
   const auto creator = creators.find(session);
@@ -285,20 +278,13 @@ bool ObjectStore::set_safety(ObjectRef ref, Safety safety) {
 
 std::optional<Placement> ObjectStore::promote(ObjectRef ref) {
   if (!is_there(ref) || inventory_.entry(ref.slot).role == CopyRole::kPrimary) return std::nullopt;
-  inventory_.set_role(ref.slot, CopyRole::kPrimary, inventory_.entry(ref.slot).retention);
-  return inventory_.placement(ref.slot);
-}
-
-std::optional<Placement> ObjectStore::keep(ObjectRef ref) {
-  if (!is_there(ref)) return std::nullopt;
-  inventory_.set_role(ref.slot, CopyRole::kPrimary, Retention::kKeep);
+  inventory_.set_role(ref.slot, CopyRole::kPrimary);
   return inventory_.placement(ref.slot);
 }
 
 std::optional<Placement> ObjectStore::demote(ObjectRef ref) {
   if (!is_there(ref) || !inventory_.entry(ref.slot).is_only_copy()) return std::nullopt;
-  inventory_.set_role(ref.slot, CopyRole::kSecondary,
-                      inventory_.puts()[ref.slot].attributes->retention);
+  inventory_.set_role(ref.slot, CopyRole::kSecondary);
   return inventory_.placement(ref.slot);
 }
 

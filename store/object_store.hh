@@ -101,9 +101,9 @@ class ObjectStore {
   VersionFloors& floors() { return floors_; }
 
   // ---- creating ---------------------------------------------------------------------------------
-  // Reserves memory and a slot. Where needed, it evicts clean objects, moves objects that nobody
-  // views, and at last drops the coldest only copies, unless keep_only_copies() was called. A
-  // kept primary is never dropped, and a cache object counts as clean unless storage can take it.
+  // Reserves memory and a slot. Where needed, it evicts clean objects, and moves objects that
+  // nobody views. A kept primary is never dropped, and a cache object counts as clean unless
+  // storage can take it.
   //
   // A client's create removes an unsealed secondary copy of its id from the index.
   // kExists (also while another creates it, or if it is a taken id and this is not kSpillSession,
@@ -130,8 +130,6 @@ class ObjectStore {
   // not so many; else errors as seal(), but nothing is given back.
   Result<void> show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes);
 
-  // Whether seal() would succeed, and the object is an exclusive put.
-  bool is_exclusive(ObjectRef ref, SessionId session) const;
   // Whether the session has an unsealed cache object.
   bool is_creating_cache(SessionId session) const;
 
@@ -231,11 +229,8 @@ class ObjectStore {
   // Makes a sealed secondary copy a primary, and tells where it is. Fails if it is gone, removed,
   // or a primary already.
   std::optional<Placement> promote(ObjectRef ref);
-  // Makes any sealed copy a primary that is never dropped, whatever its attributes say. Fails if
-  // it is gone or removed.
-  std::optional<Placement> keep(ObjectRef ref);
-  // Makes a sealed primary a secondary copy, which undoes keep(). Fails if it is gone, removed or
-  // secondary already, or storage has it or is writing it.
+  // Makes a sealed primary a secondary copy. Fails if it is gone, removed or secondary already, or
+  // storage has it or is writing it.
   std::optional<Placement> demote(ObjectRef ref);
 
   // ---- accounts ---------------------------------------------------------------------------------

@@ -101,8 +101,7 @@ bool Adoption::add(const SavedObject& object) {
                         .origin = object.origin,
                         .version = object.version,
                         .attributes = object.attributes};
-  if (!inventory_.adopt(spec, {slot, object.generation}, object.offset, object.is_kept))
-    return false;
+  if (!inventory_.adopt(spec, {slot, object.generation}, object.offset)) return false;
   for (const std::string& owner : object.owners) {
     const bool is_name = OwnerPins::is_name(owner);
     if (!is_name || !owner_pins_.add(slot, inventory_.entry(slot).size_bytes, owner)) return false;

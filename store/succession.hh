@@ -45,7 +45,7 @@ struct SavedObject {
   SessionId creator = 0;  // of an unsealed one
   State state = State::kSealed;
   bool is_secondary = false;
-  bool is_kept = false;  // also by ObjectStore::keep()
+  bool is_kept = false;  // repeats what the attributes say; it has a place in the format
   AttributesRef attributes{};
   std::vector<std::string> owners{};  // that pin it
 

@@ -29,8 +29,7 @@ void DrainService::handle(RequestId request, const op::Drain& drain, const Acces
                          "this node is stopping, and hands its objects on by itself");
   }
   if (drain.action != DrainAction::kCancel) {
-    parts_.cluster->replication.start_drain(drain.action == DrainAction::kStartEvicting,
-                                            parts_.now_ns);
+    parts_.cluster->replication.start_drain(parts_.now_ns);
   } else {
     parts_.cluster->replication.cancel_drain();
     advance();

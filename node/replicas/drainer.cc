@@ -49,8 +49,7 @@ std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer,
                                          "set spill_directory on one, or delete the object"};
     case AnswerCode::kNoRoom:
       return {Outcome::kOutOfMemory, "the other nodes have no room for " + object +
-                                         ": add a node or storage, delete objects, or let them "
-                                         "drop those that are not kept with --evict"};
+                                         ": add a node or storage, or delete objects"};
     case AnswerCode::kCopyFailed:
       return {Outcome::kUnavailable, "node " + std::to_string(answer.node) +
                                          " could not fetch or store " + object + " (" +
@@ -67,20 +66,18 @@ std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer,
 
 }  // namespace
 
-void Drainer::start(bool may_evict, uint64_t now_ns) {
-  may_evict_ = may_evict || (may_evict_ && is_running());
+void Drainer::start(uint64_t now_ns) {
   if (is_running()) return;
-  log::info("drain_started", {{"evict", may_evict}});
+  log::info("drain_started");
   status_.stage = DrainStatus::Stage::kRunning;
   connected_ns_ = now_ns;
   start_over();
 }
 
-void Drainer::resume(bool may_evict) {
+void Drainer::resume() {
   log::warn("drain_resumed",
             {{"note", "this node was draining before its crash, and takes no puts"},
              {"mend", "if it should stay, run `objctl drain --cancel`"}});
-  may_evict_ = may_evict;
   status_.stage = DrainStatus::Stage::kRunning;
   connected_ns_ = kForeverNs;
   timer_.wake();
@@ -107,8 +104,6 @@ void Drainer::start_over() {
   status_ = {.stage = DrainStatus::Stage::kRunning};
   is_alone_ = false;
   secured_ = 0;
-  copied_ = 0;
-  copied_before_ = UINT64_MAX;
   if (is_leaving()) {
     list_cursor_ = 0;
   } else {
@@ -125,10 +120,9 @@ void Drainer::on_answer(const replication::Answer& answer) {
   if (item.origin != answer.origin || item.purpose != answer.purpose) return;
   if (item.purpose == Purpose::kTakeBack || is_gone(item)) return close(item.id, true);
   if (!item.is_optional || answer.code == AnswerCode::kSecured) progress_ns_ = timer_.now_ns();
-  const bool may_stand_in = !item.is_hashed && !(item.is_optional && is_guest(item));
   if (answer.code == AnswerCode::kSecured) {
     note_secured(item, answer);
-  } else if (answer.code == AnswerCode::kOtherPut && may_stand_in && !is_winning(item)) {
+  } else if (answer.code == AnswerCode::kOtherPut && !item.is_hashed && !is_leaving()) {
     return ask_with_fingerprint(found->second);
   } else if (is_leaving()) {
     return on_refused_stop(item, answer);
@@ -156,7 +150,6 @@ void Drainer::note_secured(const Item& item, const replication::Answer& answer) 
   secured_most_ = std::max(secured_most_, secured_);
   advanced_orders_.erase(item.id);
   if (answer.possible < answer.wanted) status_.short_objects++;
-  if (answer.is_copied && item.is_droppable) copied_++;
   if (answer.is_copied && stop_.makes_guests) link_.giver().count_given(item.bytes);
   const auto known = listed_.find(item.id);
   if (known == listed_.end() || item.purpose != Purpose::kDrain) return;
@@ -251,9 +244,8 @@ bool Drainer::list_some(uint32_t& cursor, size_t count_max, bool with_secondarie
   if (parts_.storage == nullptr || stop_.makes_guests) return true;
   for (const ObjectId& id : parts_.storage->list_cold()) {
     const SpillCopy& copy = parts_.find_record(id)->copy;
-    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false,
-         copy.attributes.is_cache()},
-        copy.attributes.is_kept());
+    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes,
+         copy.attributes.is_cache()});
   }
   return true;
 }
@@ -263,13 +255,10 @@ void Drainer::add(const ObjectInfo& object) {
   const bool is_primary = copy.role == CopyRole::kPrimary;
   add({copy.id, shape_of(copy, parts_.self).origin,
        is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
-       copy.data_bytes + copy.metadata_bytes,
-       is_primary && copy.attributes->retention == Retention::kDefault,
-       copy.attributes.is_cache() && !object.is_kept},
-      object.is_kept);
+       copy.data_bytes + copy.metadata_bytes, copy.attributes.is_cache()});
 }
 
-void Drainer::add(Item item, bool is_kept) {
+void Drainer::add(Item item) {
   const bool is_primary = item.purpose == Purpose::kDrain;
   const auto known = listed_.find(item.id);
   if (known != listed_.end() && known->second.origin == item.origin &&
@@ -277,7 +266,7 @@ void Drainer::add(Item item, bool is_kept) {
     return;
   }
   if (is_leaving()) {
-    const StopTerms::Need need = stop_.need_of(item.id, is_kept);
+    const StopTerms::Need need = stop_.need_of(item.id, is_primary && !item.is_cache);
     if (need == StopTerms::Need::kNone) return;
     item.is_optional = need == StopTerms::Need::kOptional;
     if (item.is_cache && is_primary && !stop_.makes_guests) erasable_.push_back(item.id);
@@ -316,8 +305,7 @@ bool Drainer::send_from(std::deque<Item>& queue) {
 }
 
 replication::Request Drainer::request_for(const Item& item) const {
-  replication::Request request{
-      .id = item.id, .origin = item.origin, .purpose = item.purpose, .may_evict = may_evict_};
+  replication::Request request{.id = item.id, .origin = item.origin, .purpose = item.purpose};
   const auto put = parts_.held_put(item.id);
   const auto info = parts_.store.look_up(item.id);
   if (is_guest(item) && (info || item.is_cache)) {
@@ -333,9 +321,7 @@ replication::Request Drainer::request_for(const Item& item) const {
   request.replicas = put->attributes->replicas;
   request.terms.must_store = stop_.has_lasting_records && !request.is_for_any_node &&
                              parts_.find_record(item.id) != nullptr;
-  request.terms.must_keep = put->attributes.is_kept() || (info && info->is_kept);
-  if (is_leaving() && !item.is_optional) request.may_evict = true;
-  if (request.terms.guest) request.terms.guest->is_kept = request.terms.must_keep;
+  request.terms.must_keep = put->attributes.is_kept();
   return request;
 }
 
@@ -392,28 +378,8 @@ void Drainer::finish_if_empty() {
         skipped == 1 ? "" : " (objd's log names " + std::to_string(skipped - 1) + " more)";
     return stop(skip_outcome_, skip_why_ + others + ": save or delete it, and drain again");
   }
-  if (may_evict_ && copied_ > 0) return confirm_droppables();
   status_.stage = DrainStatus::Stage::kDrained;
   log::info("drain_complete", {{"objects", status_.done.objects}, {"bytes", status_.done.bytes}});
-}
-
-// An heir that evicts may have dropped one handed object for another, so all are asked for again
-// until a round copies nothing.
-void Drainer::confirm_droppables() {
-  if (copied_ > copied_before_ / 2) {
-    return stop(Outcome::kOutOfMemory,
-                "the other nodes have no room for all objects, even without those that they may "
-                "drop: add a "
-                "node or storage, or delete objects");
-  }
-  copied_before_ = std::exchange(copied_, 0);
-  for (const auto& [id, item] : listed_) {
-    if (!item.is_droppable) continue;
-    queue_.push_back(item);
-    status_.done.objects--;
-    status_.done.bytes -= item.bytes;
-  }
-  check_at_ns_ = 0;
 }
 
 void Drainer::stop(Outcome outcome, std::string why) {
@@ -429,7 +395,7 @@ void Drainer::stop(Outcome outcome, std::string why) {
 // An open request is replaced and not withdrawn, so that the reconciler still knows its orders.
 void Drainer::take_back() {
   const auto reversed = [](const Item& item) {
-    return Item{item.id, item.origin, Purpose::kTakeBack, 0, false};
+    return Item{item.id, item.origin, Purpose::kTakeBack, 0};
   };
   queue_.clear();
   for (const auto& [id, item] : open_) {
@@ -468,7 +434,6 @@ void Drainer::leave(StopTerms terms, uint64_t now_ns) {
   handed_on_ns_ = now_ns;
   secured_most_ = 0;
   stop_ = std::move(terms);
-  may_evict_ = may_evict_ && is_running();
   status_.stage = DrainStatus::Stage::kRunning;
   start_over();
 }
@@ -481,19 +446,14 @@ void Drainer::consider(const ObjectId& id) {
   timer_.wake();
 }
 
-// The leader has granted the put, so the other put of its id is about to be removed, or else it is.
-bool Drainer::is_winning(const Item& item) const {
-  const auto put = parts_.held_put(item.id);
-  return is_leaving() && put && (put->attributes.is_replacing() || put->attributes->is_exclusive);
-}
-
 // For how long a stop asks again after such an answer.
 uint64_t Drainer::patience_ns(const Item& item, const replication::Answer& answer) const {
   const bool is_early = is_shortage(answer.code) && timer_.now_ns() < rejoining_until_ns_;
   if (answer.may_pass || is_early) return !item.is_optional || has_urgent() ? kForeverNs : 0;
   if (item.is_optional) return 0;
   if (answer.code == AnswerCode::kCopyFailed) return kForeverNs;
-  if (answer.code == AnswerCode::kOtherPut) return is_winning(item) ? Replication::kRejoinNs : 0;
+  // The leader has granted each put, so one of the two is about to be removed.
+  if (answer.code == AnswerCode::kOtherPut) return Replication::kRejoinNs;
   return answer.code == AnswerCode::kNoRoom ? kStaleRoomNs : 0;
 }
 
@@ -506,7 +466,6 @@ void Drainer::on_refused_stop(Item item, const replication::Answer& answer) {
   if (timer_.now_ns() - item.refused_ns < patience) {
     // A long queue is pause enough before a second try.
     is_paused_ = is_paused_ || !is_first || patience == kForeverNs;
-    item.is_hashed = false;
     return enqueue(item);
   }
   count_done(item);

@@ -43,7 +43,7 @@ struct StopTerms {
   enum class Need : uint8_t {
     kNone,      // the object stays
     kOptional,  // it goes after the others, and waits for no absent node
-    kUrgent,    // it may displace objects that are not kept
+    kUrgent,    // it may displace cache objects
   };
 
   std::function<Need(const ObjectId& id, bool is_kept)> need_of{};
@@ -67,11 +67,10 @@ class Drainer {
         listed_(0, SeededIdHash{seed}) {}
 
   // Replication::start_drain() and cancel_drain() call these two.
-  void start(bool may_evict, uint64_t now_ns);
+  void start(uint64_t now_ns);
   void cancel();
   // Goes on with a drain that a crash has interrupted. It waits for the first leader without limit.
-  void resume(bool may_evict);
-  bool may_evict() const { return may_evict_; }
+  void resume();
   const DrainStatus& status() const { return status_; }
 
   // The node stops. From now on the drain neither fails nor completes, and takes nothing back.
@@ -103,7 +102,6 @@ class Drainer {
     uint32_t origin;
     replication::Purpose purpose;
     uint64_t bytes;
-    bool is_droppable;  // neither kept nor a cache object
     bool is_cache = false;
     bool is_hashed = false;  // its digest was asked for
     bool is_optional = false;
@@ -122,13 +120,12 @@ class Drainer {
   void list_objects(bool with_secondaries);
   bool list_some(uint32_t& cursor, size_t count_max, bool with_secondaries);
   void add(const ObjectInfo& object);
-  void add(Item item, bool is_kept);
+  void add(Item item);
   void fill_window();
   bool send_from(std::deque<Item>& queue);
   void note_secured(const Item& item, const replication::Answer& answer);
   void on_refused_stop(Item item, const replication::Answer& answer);
   uint64_t patience_ns(const Item& item, const replication::Answer& answer) const;
-  bool is_winning(const Item& item) const;
   bool has_urgent() const;
   void give_up();
   replication::Request request_for(const Item& item) const;
@@ -138,7 +135,6 @@ class Drainer {
   void count_done(const Item& item);
   void close(const ObjectId& id, bool is_answered);
   void finish_if_empty();
-  void confirm_droppables();
   void stop(session::Outcome outcome, std::string why);
   void take_back();
   void withdraw(const Item& item);
@@ -149,15 +145,11 @@ class Drainer {
   PutDigests& digests_;
   Timer& timer_;
   DrainStatus status_;
-  bool may_evict_ = false;
   FlatMap<ObjectId, Item, SeededIdHash> listed_;
   std::deque<Item> queue_;
   std::deque<Item> optional_;      // behind that, with the cache objects last
   std::map<ObjectId, Item> open_;  // requests without an answer
   uint64_t open_bytes_ = 0;
-  // Droppable objects that heirs have copied in this round and in the one before.
-  uint64_t copied_ = 0;
-  uint64_t copied_before_ = UINT64_MAX;
   // How the drain will fail at its end, if it has skipped an object.
   session::Outcome skip_outcome_ = session::Outcome::kOk;
   std::string skip_why_;

@@ -105,7 +105,6 @@ uint64_t NodeStop::deadline_ns() const {
 }
 
 bool NodeStop::is_handing_on(uint64_t now_ns) {
-  if (objects_.membership.is_opening()) return true;  // a put that has succeeded awaits its answer
   watch_storage(now_ns);
   if (now_ns >= deadline_ns()) return false;
   for (const ObjectId& id : std::exchange(changed_, {})) drainer_.consider(id);

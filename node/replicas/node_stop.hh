@@ -19,7 +19,7 @@ namespace obj {
 // The objects that a node writes to its storage, if it has any, when it stops.
 struct StoredAtStop {
   bool kept = true;
-  bool others = false;
+  bool others = false;        // cache objects
   bool is_ephemeral = false;  // the storage may end with the node, so the stop is a whole drain
 };
 

@@ -87,7 +87,6 @@ PoolGiver::~PoolGiver() {
 void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   const auto found = open_.find(id);
   if (found == open_.end()) return;
-  if (bytes > 0 && !found->second.is_cache) given_ids_.add(id);
   close(found);
   if (bytes == 0) return;
   count_given(bytes);
@@ -114,7 +113,7 @@ void PoolGiver::on_declined(const replication::Declined& declined) {
 
 void PoolGiver::close(std::map<ObjectId, OpenOffer>::iterator offer) {
   leaving_ = leaving_ - Space{offer->second.bytes, 1};
-  if (offer->second.is_kept) leaving_kept_ = leaving_kept_ - Space{offer->second.bytes, 1};
+  if (!offer->second.is_cache) leaving_kept_ = leaving_kept_ - Space{offer->second.bytes, 1};
   open_.erase(offer);
   is_due_ = true;
 }
@@ -230,8 +229,9 @@ bool PoolGiver::has_file_room(uint64_t bytes) const {
   return ledger.fallback.bytes + bytes <= ledger.fallback_capacity_bytes;
 }
 
-// Offers the primaries among the objects that eviction would take next: cache objects until the
-// headroom is free, and others only for allocations that wait. False: waiting is of no use.
+// Offers the primaries among the objects that would leave memory next: cache objects until the
+// headroom is free, and those that failing storage leaves here only for a put that would fail.
+// False: waiting is of no use.
 bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   ObjectStore& store = parts_.store;
   const Admission& admission = parts_.admission;
@@ -239,9 +239,8 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
   const Space headroom = part_of(parts_.admission.budget().capacity(), kPoolHeadroomShare);
   const Space free = space_of(store.room().free_room(Footprint::kPageBytes));
   Choice choice{.for_cache = demand.all + headroom, .gained = free + leaving_};
-  // With storage they are never dropped, so they move only for a put that would fail.
-  if (is_awaited && (parts_.storage == nullptr || !has_file_room(demand.first.bytes))) {
-    choice.for_others = demand.all + part_of(headroom, 2);
+  if (is_awaited && !has_file_room(demand.first.bytes)) {
+    choice.for_kept = demand.all + part_of(headroom, 2);
   }
   if (open_.size() > kOffersMax / 2) return true;
   const ColdVisitor visit = [&](const ColdObject& cold) { return choose(cold, choice); };
@@ -266,8 +265,8 @@ bool PoolGiver::choose(const ColdObject& cold, Choice& choice) {
   const Placement& object = cold.placement;
   if (cold.is_pinned || open_.contains(object.id)) return true;
   choice.has_victim = true;
-  const bool is_other = cold.is_only_copy && !object.attributes.is_cache();
-  if ((is_other ? choice.for_others : choice.for_cache).fits_into(choice.gained)) return false;
+  const bool is_kept = cold.is_only_copy && !object.attributes.is_cache();
+  if ((is_kept ? choice.for_kept : choice.for_cache).fits_into(choice.gained)) return false;
   choice.gained = choice.gained + Space{memory_of(object), 1};
   if (!cold.is_only_copy) return true;
   choice.last = offer(object, guest_of(object));
@@ -344,17 +343,11 @@ bool PoolGiver::divert(const Placement& object) {
 
 // ---- offers -------------------------------------------------------------------------------------
 
-// A node with storage never drops a plain object, so its host must not either.
 replication::Guest PoolGiver::guest_of(const Placement& object) const {
-  const ObjectStore& store = parts_.store;
-  const auto info = store.look(object.ref);
-  const bool is_cache = object.attributes.is_cache();
-  const bool is_kept = (info && info->is_kept) || (parts_.storage != nullptr && !is_cache);
   const ScopeId scope = object.attributes->scope;
   return {.bytes = memory_of(object),
-          .age_ns = store.uses().age_ns(object.ref).value_or(0),
-          .is_kept = is_kept,
-          .is_cache = is_cache && !is_kept,
+          .age_ns = parts_.store.uses().age_ns(object.ref).value_or(0),
+          .is_cache = object.attributes.is_cache(),
           .scope = scope,
           .quota_bytes = scope != kNoScope ? parts_.lifetimes->quota_of(scope) : 0,
           .giver = parts_.self.node};
@@ -373,9 +366,9 @@ PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replicatio
   if (!has_window(guest.bytes)) return OfferState::kLater;
   if (open_.empty()) progress_ns_ = now_ns();
   const uint32_t origin = shape_of(object, parts_.self).origin;
-  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
+  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_cache});
   leaving_ = leaving_ + Space{guest.bytes, 1};
-  if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
+  if (!guest.is_cache) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
   link_.send(replication::Offer{object.id, origin, guest});
   timer_.fire_by(now_ns() + Replication::kCheckEveryNs);
   return OfferState::kLeaving;

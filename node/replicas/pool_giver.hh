@@ -9,10 +9,8 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <unordered_set>
 #include <vector>
 
-#include "base/containers/seeded_id_hash.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/object_id.hh"
 #include "directory/replication_messages.hh"
@@ -24,35 +22,6 @@
 namespace obj {
 
 class Replication;
-
-// The ids of the objects that this node has handed to other nodes last.
-//
-// Threads: the reactor thread.  Limits: the last kIdsMin ids, and at most as many earlier ones.
-class GivenIds {
- public:
-  // Twice as many take about 12 MB.
-  static constexpr size_t kIdsMin = 131'072;
-
-  void add(const ObjectId& id) {
-    if (newer_.size() == kIdsMin) {
-      older_.swap(newer_);
-      newer_.clear();
-    }
-    newer_.insert(id);
-  }
-  void erase(const ObjectId& id) {
-    newer_.erase(id);
-    older_.erase(id);
-  }
-  [[nodiscard]] bool contains(const ObjectId& id) const {
-    return newer_.contains(id) || older_.contains(id);
-  }
-  [[nodiscard]] bool empty() const { return newer_.empty() && older_.empty(); }
-
- private:
-  std::unordered_set<ObjectId, SeededIdHash> newer_{0, SeededIdHash::random()};
-  std::unordered_set<ObjectId, SeededIdHash> older_{0, SeededIdHash::random()};
-};
 
 // Counted since the start.
 struct GiverCounters {
@@ -102,24 +71,20 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
   [[nodiscard]] std::string why_no_help() const;
   [[nodiscard]] const GiverCounters& counters() const { return counters_; }
-  // It omits cache objects, since a put of one must expect that the previous put has gone.
-  [[nodiscard]] const GivenIds& given_ids() const { return given_ids_; }
-  void forget_given(const ObjectId& id) { given_ids_.erase(id); }
 
  private:
   struct OpenOffer {
     uint32_t origin;
     uint64_t bytes;
-    bool is_kept;
     bool is_cache;
   };
   // What has become of an object that should leave.
   enum class OfferState : uint8_t { kLeaving, kLater, kUnwanted };
   // One walk from the coldest object on.
   struct Choice {
-    // The memory up to which cache objects leave, and other only copies.
+    // The memory up to which cache objects leave, and kept ones that failing storage does not take.
     Space for_cache{};
-    Space for_others{};
+    Space for_kept{};
     Space gained{};  // is free, or will be
     bool has_victim = false;
     std::optional<OfferState> last{};  // of the only copies
@@ -179,7 +144,6 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
 
   GuestOverflow overflow_;
-  GivenIds given_ids_;
   GiverCounters counters_;
 };
 

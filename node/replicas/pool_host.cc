@@ -12,14 +12,8 @@ namespace {
 
 // Kept guests leave this part of the arena to the node's own clients.
 constexpr uint64_t kOwnClientsShare = 4;
-// Bounds the time of one search among the node's own objects.
-constexpr uint64_t kGuestLooksMax = 1 << 16;
 
 uint64_t bytes_beyond(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes, limit); }
-
-uint64_t plain_bytes_of(const Placement& guest) {
-  return guest.attributes->retention == Retention::kDefault ? extent_bytes(guest) : 0;
-}
 
 }  // namespace
 
@@ -38,15 +32,13 @@ replication::Vacancy PoolHost::spare_room() const {
   }
   const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
   const uint64_t own_slots = store.room().arena_slot_count() / kOwnClientsShare;
-  const uint64_t room_bytes =
-      spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
+  const uint64_t room_bytes = spare.free.bytes + spare.new_copy_bytes + spare.clean_bytes;
   // New guests would take the memory that earlier ones have left to this node's clients.
   if (store.file().is_used()) return {};
   const bool has_kept_slots = fixed_objects + own_slots < store.room().arena_slot_count();
   return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
           .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
-          .clean = {spare.clean.bytes, spare.clean.age_ns},
-          .plain = {spare.only_copies.bytes, spare.only_copies.age_ns}};
+          .clean = {spare.clean_bytes, spare.clean_age_ns}};
 }
 
 replication::Fit PoolHost::fit(const replication::Guest& guest) const {
@@ -59,14 +51,13 @@ bool PoolHost::is_within_quota(const replication::Guest& guest, uint64_t bytes) 
 }
 
 std::optional<Placement> PoolHost::take(const Placement& copy, const replication::Guest& guest) {
-  ObjectStore& store = parts_.store;
   // The leader has made it one, because the giver's copy has gone.
-  if (copy.role == CopyRole::kPrimary) return guest.is_kept ? store.keep(copy.ref) : copy;
+  if (copy.role == CopyRole::kPrimary) return copy;
   if (!takes_guests_ || parts_.cluster->directory.is_deleting(copy.id) ||
       !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
     return std::nullopt;
   }
-  auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
+  auto primary = parts_.store.promote(copy.ref);
   if (!primary) return std::nullopt;
   welcome(copy, guest);
   return primary;
@@ -93,28 +84,12 @@ std::string PoolHost::givers_text() const {
   return text;
 }
 
-void PoolHost::give_way(uint64_t bytes) {
-  ObjectStore& store = parts_.store;
-  uint64_t room_bytes = store.room().room_for_copies();
-  if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.storage != nullptr) return;
-  std::vector<ObjectRef> victims;
-  store.room().visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
-    const Placement& each = cold.placement;
-    if (cold.is_pinned || !is_guest(each.ref.slot) || plain_bytes_of(each) == 0) return true;
-    victims.push_back(each.ref);
-    room_bytes += plain_bytes_of(each);
-    return room_bytes < bytes;
-  });
-  store.room().evict(victims);
-}
-
 void PoolHost::add_guest(const Placement& guest) {
   add_foreign(guest.ref.slot);
   is_guest_.resize(is_foreign_.size());
   is_guest_[guest.ref.slot] = true;
   guests_.objects++;
   guests_.bytes += extent_bytes(guest);
-  plain_guest_bytes_ += plain_bytes_of(guest);
   guest_bytes_in_file_ += bytes_in_file(guest);
 }
 
@@ -140,7 +115,6 @@ void PoolHost::on_gone(const Placement& placement, Departure why) {
   is_guest_[placement.ref.slot] = false;
   guests_.objects--;
   guests_.bytes -= extent_bytes(placement);
-  plain_guest_bytes_ -= plain_bytes_of(placement);
   guest_bytes_in_file_ -= bytes_in_file(placement);
 }
 

@@ -55,15 +55,6 @@ class PoolHost : private ChangeListener {
   [[nodiscard]] std::optional<Placement> take(const Placement& copy,
                                               const replication::Guest& guest);
 
-  // For replicas and drains. Plain guests give way to those, since they are here only for as long
-  // as the memory is spare.
-  [[nodiscard]] uint64_t room_for_copies() const {
-    return parts_.store.room().room_for_copies() + plain_guest_bytes_;
-  }
-  [[nodiscard]] uint64_t plain_guest_bytes() const { return plain_guest_bytes_; }
-  // Evicts the coldest plain guests until the store has this much room for copies.
-  void give_way(uint64_t bytes);
-
   // Gives a new primary the guest's age, and counts it.
   void welcome(const Placement& copy, const replication::Guest& guest);
   // Counts a primary as a guest.
@@ -101,7 +92,6 @@ class PoolHost : private ChangeListener {
   std::map<uint32_t, Placement> withheld_;  // by slot: foreign primaries, when last withheld
   Holding guests_;
   std::set<uint32_t> givers_;
-  uint64_t plain_guest_bytes_ = 0;
   uint64_t guest_bytes_in_file_ = 0;
   Holding taken_;
 };

@@ -109,21 +109,17 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   PoolHost& host = link_.host();
   if (order.terms.must_store && parts_.storage == nullptr)
     return reply(order, Reply::kFailed, "it has no storage");
-  if (order.action == Action::kKeepForRepair && link_.commits().is_repairing(order.id))
-    return reply(order, Reply::kNotNow);
   if (order.action == Action::kConfirm || parts_.held_origin(order.id)) {
     return check_put(order, false);
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
-  if (order.terms.guest && !order.terms.guest->is_kept) {
+  if (order.terms.guest && order.terms.guest->is_cache) {
     // The leader has checked a vacancy already, so far from the limit an estimate is enough.
     const replication::Guest& guest = *order.terms.guest;
     const bool is_far =
         link_.has_vacancy() && host.has_free_memory(guest, pulls_.size() * guest.bytes);
     if (!is_far && !host.has_free_memory(guest, unplaced_bytes()))
       return reply(order, Reply::kNoRoom);
-  } else if (host.guests().objects > 0) {
-    host.give_way(order.bytes + unplaced_bytes());
   }
   start_pull({order, now_ns(), now_ns()});
 }
@@ -145,9 +141,7 @@ void ReplicaKeeper::start_pull(const Fetch& fetch) {
   started.is_pulled = true;
   started.told.arriving_ns = now_ns();
   const bool is_awaited = order.action == Action::kKeepForPut || order.is_urgent;
-  parts_.gets->fetch_replica(
-      order.id, is_awaited ? PullClass::kWait : PullClass::kPrefetch,
-      order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
+  parts_.gets->fetch_replica(order.id, is_awaited ? PullClass::kWait : PullClass::kPrefetch);
   // The read begins at once, and the subscription travels beside it.
   if (order.source)
     driver_.locate(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
@@ -189,9 +183,8 @@ void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) 
   bool is_unreported = false;
   if (const auto info = parts_.store.look_up(order.id); info && info->sealed) {
     const Placement& copy = info->placement;
-    const auto primary =
-        order.terms.must_keep ? parts_.store.keep(copy.ref) : parts_.store.promote(copy.ref);
-    is_promoted = primary && copy.role == CopyRole::kSecondary;
+    const auto primary = parts_.store.promote(copy.ref);
+    is_promoted = primary.has_value();
     is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
     if (is_promoted && !is_unreported) report(*primary);
     if (is_promoted && !is_unreported && copy.attributes.is_durable() &&

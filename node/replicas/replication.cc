@@ -76,8 +76,7 @@ Replication::Replication(NodeParts& parts, ClusterParts& cluster, std::string fa
       giver_(parts, *this, host_, pool != PoolMode::kOff),
       commits_(parts, cluster, *this) {
   directory_.listen(directory::Topic::kReplicas, *this);
-  const Membership::Drain drain = membership_.drain();
-  if (drain != Membership::Drain::kOff) drainer_.resume(drain == Membership::Drain::kEvicting);
+  if (membership_.drain() != Membership::Drain::kOff) drainer_.resume();
 }
 
 // A node that was paused may find a release together with its cancellation.
@@ -101,7 +100,7 @@ bool Replication::on_topic_message(size_t directory, std::span<const std::byte> 
 void Replication::on_directory_queried(size_t /*directory*/) {
   inbox_.clear();
   is_new_session_ = true;
-  summary_.is_partial = summary_.is_gathering = true;
+  summary_.is_partial = true;
 }
 
 // Two nodes that have observed the same version would stamp the same next one, and a PutName tells
@@ -142,7 +141,6 @@ void Replication::run(uint64_t now_ns) {
 
 // The leader forgets a node's requests and orders with its connection.
 void Replication::start_session() {
-  session_ns_ = timer_.now_ns();
   keeper_.forget_orders();
   end_listings();
   outbox_.clear();
@@ -168,9 +166,9 @@ void Replication::take(const replication::Answer& answer) {
 
 // ---- drain --------------------------------------------------------------------------------------
 
-void Replication::start_drain(bool may_evict, uint64_t now_ns) {
+void Replication::start_drain(uint64_t now_ns) {
   parts_.store.floors().show_hidden();  // or the drain would wait for them without end
-  drainer_.start(may_evict, now_ns);
+  drainer_.start(now_ns);
   follow_drain();
 }
 
@@ -190,8 +188,7 @@ void Replication::close() {
 void Replication::follow_drain() {
   using enum Membership::Drain;
   const bool has_drain = drainer_.status().stage != DrainStatus::Stage::kOff;
-  if (!is_closed())
-    membership_.save_drain(!has_drain ? kOff : drainer_.may_evict() ? kEvicting : kOn);
+  if (!is_closed()) membership_.save_drain(has_drain ? kOn : kOff);
   const bool is_draining = is_stopping_ || is_closed() || has_drain;
   if (std::exchange(is_draining_, is_draining) == is_draining) return;
   keeper_.set_draining(is_draining);
@@ -226,9 +223,6 @@ void Replication::end_listings() {
 replication::NodeState Replication::state() const {
   const Ledger& ledger = parts_.store.ledger();
   const bool has_storage = parts_.storage != nullptr;
-  const uint64_t fixed_bytes = ledger.secondary.bytes + ledger.owner_pinned.bytes +
-                               ledger.kept_in_place.bytes + host_.plain_guest_bytes();
-  const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
   const Inventory& inventory = parts_.store.inventory();
   const uint64_t unstored_bytes =
       has_storage ? inventory.unspilled_cache_bytes() + parts_.storage->spiller().bytes_in_flight()
@@ -236,15 +230,14 @@ replication::NodeState Replication::state() const {
   replication::NodeState state{.domain = failure_domain_,
                                .is_draining = is_draining_,
                                .capacity_bytes = ledger.capacity_bytes,
-                               .free_bytes = host_.room_for_copies(),
-                               .droppable_bytes = has_storage ? 0 : droppable_bytes,
+                               .free_bytes = parts_.store.room().room_for_copies(),
                                .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
                                .stamp_ns = told_.stamp_ns,
                                .has_storage = has_storage,
                                .is_stopping = is_closed(),
                                .unstored_bytes = unstored_bytes};
   if (!parts_.admission.budget().takes_objects()) {
-    state.free_bytes = state.droppable_bytes = state.storage_bytes = state.unstored_bytes = 0;
+    state.free_bytes = state.storage_bytes = state.unstored_bytes = 0;
   }
   return state;
 }
@@ -259,7 +252,7 @@ bool Replication::is_state_due() {
     return state() != told_ || has_vacancy() != told_vacancy_;
   }
   if (!parts_.admission.budget().takes_objects() || is_closed()) return false;
-  const uint64_t free_bytes = host_.room_for_copies();
+  const uint64_t free_bytes = parts_.store.room().room_for_copies();
   const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
   return more - less > told_.capacity_bytes / kLargeShare;
 }

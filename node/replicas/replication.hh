@@ -62,22 +62,12 @@ class Replication : private directory::TopicListener {
   bool is_connected() const { return membership_.is_admitted(); }
   // The node is connected, and has repeated its requests on this connection.
   bool has_session() const { return is_connected() && !is_new_session_; }
-  // The leader has just started, and may yet hear of an older put of any id.
-  bool is_leader_gathering() const {
-    return is_new_session_ || (summary_.is_gathering && timer_.now_ns() < session_ns_ + kRejoinNs);
-  }
   // The leader hears what the node offers to guests.
   bool has_vacancy() const { return host_.takes_guests() && has_session(); }
   // The node drains or shuts down.
   bool is_draining() const { return is_draining_; }
-  // Whether this node has handed a put of the id to another node, and a leader can say what has
-  // become of it.
-  bool has_given(const ObjectId& id) const {
-    return giver_.given_ids().contains(id) && is_connected() && !directory_.is_deleting(id);
-  }
-  // A drain that runs goes on, and may evict from now on if that is asked for. A drained node
-  // checks all its objects again.
-  void start_drain(bool may_evict, uint64_t now_ns);
+  // A drain that runs goes on. A drained node checks all its objects again.
+  void start_drain(uint64_t now_ns);
   void cancel_drain();
 
   // The node is shutting down, so it takes and confirms no copy any more.
@@ -147,7 +137,6 @@ class Replication : private directory::TopicListener {
   std::vector<replication::ToNode> inbox_;
   std::vector<replication::ToDirectory> outbox_;
   bool is_new_session_ = false;  // it starts when the leader has admitted this node
-  uint64_t session_ns_ = 0;      // when that was
   bool must_tell_ = false;
   bool told_vacancy_ = false;
   replication::NodeState told_;

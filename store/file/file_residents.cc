@@ -38,7 +38,7 @@ void FileResidents::keep_room(uint64_t size_bytes) {
 void FileResidents::make_room(uint64_t size_bytes, uint64_t end) {
   if (inventory_.file_room().dirty_bytes() > 0) return;
   list_unheld([this](const ObjectEntry& entry) {
-    return entry.may_go(inventory_.has_storage()) && !must_stay(inventory_.slot_of(entry));
+    return entry.may_go() && !must_stay(inventory_.slot_of(entry));
   });
   keep_between(size_bytes, end);
   evict_listed();

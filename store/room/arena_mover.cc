@@ -39,7 +39,6 @@ void ArenaMover::start(const ObjectEntry& entry, WorkBudget& budget) {
   const uint64_t size_bytes = inventory_.table().transfer_bytes(slot);
   if (jobs_ && size_bytes > kUnpostedBytesMax && !arena_.empty() && !budget.is_unlimited()) {
     jobs_->start(arena_.data() + entry.offset, arena_.data() + from_offset_, size_bytes);
-    posted_units_ += size_bytes / WorkBudget::kUnitBytes;
   } else if (copy_slice(slot, budget)) {
     inventory_.table().end_move();
   }

@@ -114,8 +114,6 @@ class ArenaMover {
   void announce(const Placement& from) const;
 
   const Holding& moved() const { return moved_; }
-  // What the moves on workers would have taken from the budgets.
-  uint64_t posted_units() const { return posted_units_; }
 
  private:
   // An object up to this size always moves within one call.
@@ -131,7 +129,6 @@ class ArenaMover {
   OriginOf origin_of_;
   uint64_t from_offset_ = 0;  // of the running move
   Holding moved_;
-  uint64_t posted_units_ = 0;
   std::optional<MoveJobs> jobs_;  // empty if the core copies
 };
 

@@ -59,9 +59,12 @@ void add_unspilled(const Inventory& inventory, std::vector<Blocker>& blockers) {
 }
 
 void add_kept(const Inventory& inventory, std::vector<Blocker>& blockers) {
+  Holding unscoped = inventory.ledger().kept_in_place;
   for (const auto& [scope, held] : inventory.lists().kept_by_scope) {
     blockers.push_back({Why::kKept, 0, "", held, scope});
+    unscoped = {unscoped.objects - held.objects, unscoped.bytes - held.bytes};
   }
+  if (unscoped.objects > 0) blockers.push_back({Why::kKept, 0, "", unscoped});
 }
 
 void add_withheld(const Holding& withheld, std::vector<Blocker>& blockers) {
@@ -112,15 +115,13 @@ Room ArenaRoom::find_room(const CreateSpec& spec, uint64_t size_bytes, Search se
   } while (reaper_.is_due() && budget.is_unlimited());
   if (reaper_.is_due()) return Room::kUnfinished;
   const bool spares = spares_primaries_ && !spec.is_urgent;
-  const RoomMaker::Request request{
-      .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
-      .may_drop = !inventory_.has_storage() && !spec.spares_only_copies && !spares,
-      .may_spill = expects_spills_ && !spec.is_urgent,
-      .search = search,
-      .spares_cache = spares && inventory_.has_had_cache()};
+  const RoomMaker::Request request{.extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
+                                   .may_spill = expects_spills_ && !spec.is_urgent,
+                                   .search = search,
+                                   .spares_cache = spares && inventory_.has_had_cache()};
   // Without this, a cache that a returning node withholds would stay until an operator acts.
-  Room found =
-      request.may_drop && withheld_.size() > 0 ? withheld_.drop(size_bytes, budget) : Room::kNone;
+  const bool drops_withheld = withheld_.size() > 0 && !inventory_.has_storage() && !spares;
+  Room found = drops_withheld ? withheld_.drop(size_bytes, budget) : Room::kNone;
   if (found != Room::kNone) return found;
   if (!is_storage_failing_ || spares) cache_.stop();
   if (!cache_.is_paused()) found = maker_.make_room(request, budget);
@@ -149,14 +150,13 @@ void ArenaRoom::stop_clearing() {
 
 uint64_t ArenaRoom::evict_coldest(uint32_t count) {
   WorkBudget budget(count);
-  uint64_t evicted = maker_.evict_coldest(Worth::kClean, budget);
+  uint64_t evicted = maker_.evict_coldest(budget);
   if (evicted > 0) return evicted;
-  if (!inventory_.has_storage()) return maker_.evict_coldest(Worth::kOnlyCopy, budget);
   // The search passes over all colder only copies, so it serves several calls.
   constexpr uint64_t kGivenUpMax = 4096;
   WorkBudget search(UINT32_MAX);
   if (cache_.give_up(0, search, kGivenUpMax) == Room::kThere) {
-    evicted = maker_.evict_coldest(Worth::kClean, budget);
+    evicted = maker_.evict_coldest(budget);
   }
   return evicted;
 }
@@ -214,15 +214,11 @@ Holding ArenaRoom::free_room(uint64_t size_bytes) const {
 SpareRoom ArenaRoom::spare_room() {
   maker_.drain_touches();
   const Recency& recency = inventory_.recency();
-  const auto part_of = [&](Tier tier) {
-    const PlaceList& entries = recency.entries(tier);
-    return SpareRoom::Part{recency.bytes(tier),
-                           entries.empty() ? 0 : recency.age_ns(entries.front())};
-  };
+  const PlaceList& clean = recency.entries(Tier::kClean);
   return {.free = free_room(Footprint::kPageBytes),
           .new_copy_bytes = recency.bytes(Tier::kNewCopy),
-          .clean = part_of(Tier::kClean),
-          .only_copies = part_of(Tier::kOnlyCopy)};
+          .clean_bytes = recency.bytes(Tier::kClean),
+          .clean_age_ns = clean.empty() ? 0 : recency.age_ns(clean.front())};
 }
 
 void ArenaRoom::visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit) {
@@ -241,7 +237,7 @@ void ArenaRoom::visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor
     walk(inventory_.lists().kept);
     return;
   }
-  for (const Tier tier : {Tier::kNewCopy, Tier::kClean, Tier::kOnlyCopy, Tier::kWantedCopy}) {
+  for (const Tier tier : {Tier::kNewCopy, Tier::kClean, Tier::kOnlyCopy}) {
     if (!walk(inventory_.recency().entries(tier))) return;
   }
 }

@@ -38,15 +38,10 @@ using ColdVisitor = std::function<bool(const ColdObject&)>;
 
 // The memory that a new object could have.
 struct SpareRoom {
-  struct Part {
-    uint64_t bytes = 0;
-    uint64_t age_ns = 0;  // of the coldest object
-  };
-
   Holding free;
   uint64_t new_copy_bytes = 0;  // of Tier::kNewCopy
-  Part clean;
-  Part only_copies;
+  uint64_t clean_bytes = 0;     // of Tier::kClean
+  uint64_t clean_age_ns = 0;    // of the coldest of those
 };
 
 // Gives up cache objects that wait for storage, while storage fails.
@@ -103,8 +98,8 @@ class WaitingCache {
   bool is_paused_ = false;
 };
 
-// Decides what a new object may cost. Deleted objects go first, then withheld ones, then what
-// RoomMaker chooses, and while storage fails the cache objects that wait for it.
+// Decides what a new object may cost. Deleted objects go first, then withheld cache objects, then
+// what RoomMaker chooses, and while storage fails the cache objects that wait for it.
 //
 // Lifetime: the parts must outlive it.  Threads: the reactor thread.
 class ArenaRoom {
@@ -127,7 +122,7 @@ class ArenaRoom {
   // While storage is full or fails, a create that finds no room drops cache objects.
   void set_storage_failing(bool is_failing) { is_storage_failing_ = is_failing; }
   bool is_storage_failing() const { return is_storage_failing_; }
-  // While set, a create that is not urgent fails rather than drop a primary, also a cache object.
+  // While set, a create that is not urgent fails rather than drop a cache object.
   // See docs/internals/replicas.md.
   void spare_primaries(bool are_spared) { spares_primaries_ = are_spared; }
 
@@ -136,7 +131,7 @@ class ArenaRoom {
   void begin_request() { is_clearing_ = false; }
   // Returns whether there is room for the new object now. See ObjectStore::create().
   bool make(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max, Search search);
-  // The same for an object in the fallback file. It is safe there, so no only copy is dropped.
+  // The same for an object in the fallback file. It costs only clean objects.
   bool make_for_move(uint64_t size_bytes, uint32_t work_max);
   // Whether the last request stopped at its work_max.
   bool is_clearing() const { return is_clearing_; }
@@ -148,7 +143,7 @@ class ArenaRoom {
   uint64_t work_spent() const { return counters_.work; }
 
   // Evicts about so many of the coldest objects that may be dropped, and returns their number:
-  // clean ones if there are any, else only copies, but with storage only those of cache objects.
+  // clean ones if there are any, else cache objects that wait for storage.
   // REQUIRES: no object is moving.
   uint64_t evict_coldest(uint32_t count);
   // Learns the uses, and reads all pins once.
@@ -171,7 +166,7 @@ class ArenaRoom {
   Holding free_room(uint64_t size_bytes) const;
   // Learns the uses first.
   SpareRoom spare_room();
-  // What more copies could take before objects must go that are safe nowhere else.
+  // What more copies could take before objects must be spilled or handed to other nodes.
   uint64_t room_for_copies() const {
     return inventory_.ledger().free_bytes + inventory_.recency().bytes(Worth::kClean);
   }

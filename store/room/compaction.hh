@@ -16,7 +16,7 @@ namespace obj {
 
 // The pass goes from low to high addresses and pushes a growing hole ahead of it. It evicts the
 // clean objects that it meets, moves the others into holes elsewhere, and slides down those that
-// fit in none. It never drops an only copy, and it stops as soon as the new object fits.
+// fit in none. It stops as soon as the new object fits.
 //
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class Compaction {

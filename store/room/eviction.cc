@@ -16,8 +16,8 @@ Eviction::Eviction(Inventory& inventory, PinScan& pins, Readers& readers)
       readers_(readers),
       known_pins_(inventory, Going::kClean),
       leased_(inventory, Going::kClean),
-      all_pins_(inventory, Going::kAll),
-      all_leased_(inventory, Going::kAll),
+      walk_pins_(inventory, Going::kClean),
+      walk_leased_(inventory, Going::kClean),
       clearing_(inventory, known_pins_),
       ahead_bytes_max_(inventory.extents().capacity_bytes() / kAheadShare),
       ahead_objects_max_(std::max(inventory.table().slot_count() / kAheadShare, 1u)) {}
@@ -64,18 +64,18 @@ void Eviction::stop_searches() {
   end_walk();
 }
 
-std::optional<uint64_t> Eviction::evict_coldest(Worth worth, const Coldest& wanted,
-                                                WorkBudget& budget) {
-  if (inventory_.recency().size(worth) == 0) return 0;
+std::optional<uint64_t> Eviction::evict_coldest(const Coldest& wanted, WorkBudget& budget) {
+  if (inventory_.recency().size(Worth::kClean) == 0) return 0;
   drain_touches();
-  const Purpose purpose{worth, wanted.start, wanted.end, inventory_.allocated_bytes()};
-  if (std::exchange(walk_purpose_, purpose) != purpose || !walk_.is_paused()) {
+  const uint64_t allocated_bytes = inventory_.allocated_bytes();
+  if (std::exchange(walk_allocated_bytes_, allocated_bytes) != allocated_bytes ||
+      !walk_.is_paused()) {
     end_walk();
-    all_pins_.forget();
+    walk_pins_.forget();
   }
-  all_leased_.learn_leases(pins_);
+  walk_leased_.learn_leases(pins_);
   for (uint32_t round = 0; round < kVainRoundsMax; round++) {
-    const Room chosen = choose_coldest(worth, wanted, budget);
+    const Room chosen = choose_coldest(wanted, budget);
     if (chosen == Room::kUnfinished) return std::nullopt;
     if (chosen == Room::kNone) return 0;
     const uint64_t padding_before = inventory_.extents().footprint().padding_bytes();
@@ -84,7 +84,7 @@ std::optional<uint64_t> Eviction::evict_coldest(Worth worth, const Coldest& want
     if (!victims_.empty()) {
       return victim_bytes_ + padding_before - inventory_.extents().footprint().padding_bytes();
     }
-    all_pins_.learn(pins_);
+    walk_pins_.learn(pins_);
   }
   return 0;
 }
@@ -99,17 +99,17 @@ void Eviction::evict_chosen(std::span<const ObjectRef> victims) {
 }
 
 // Fills victims_. A walk that pauses goes on for the next batch, also if this one has victims.
-Room Eviction::choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget) {
+Room Eviction::choose_coldest(const Coldest& wanted, WorkBudget& budget) {
   victims_.clear();
   victim_bytes_ = 0;
-  while (take_coldest(worth, wanted, budget)) {
+  while (take_coldest(wanted, budget)) {
     const Spared tried = spared_;
     end_walk();
     if (!victims_.empty()) return Room::kThere;
     // Another walk is worth it only if it spares less.
     if (tried == Spared::kUnreadAndLeased && inventory_.recency().unread_bytes() > 0) {
       spared_ = Spared::kLeased;
-    } else if (tried != Spared::kNothing && !all_leased_.slots().empty()) {
+    } else if (tried != Spared::kNothing && !walk_leased_.slots().empty()) {
       spared_ = Spared::kNothing;
     } else {
       return Room::kNone;
@@ -121,28 +121,20 @@ Room Eviction::choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& bu
 void Eviction::end_walk() {
   walk_.end();
   spared_ = Spared::kUnreadAndLeased;
-  leased_passed_ = 0;
 }
 
 // False: the walk has paused.
-bool Eviction::take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget) {
+bool Eviction::take_coldest(const Coldest& wanted, WorkBudget& budget) {
   const auto must_stay = [&](const ObjectEntry& entry) {
-    return entry.offset < wanted.start || entry.offset >= wanted.end || all_pins_.contains(entry) ||
-           (spared_ != Spared::kNothing && all_leased_.contains(entry)) ||
+    return walk_pins_.contains(entry) ||
+           (spared_ != Spared::kNothing && walk_leased_.contains(entry)) ||
            (spared_ == Spared::kUnreadAndLeased && entry.is_unread);
   };
   Recency& recency = inventory_.recency();
   const Holding ahead = ahead_max();
-  // A lease outlasts its reads, so in a fast stream only the objects that nobody has read yet lack
-  // one. Leases must not make those the first only copies to be lost.
-  const bool bounds_leases = worth == Worth::kOnlyCopy && spared_ != Spared::kNothing;
   uint64_t bytes = 0;
-  for (ObjectEntry* next = walk_.resume(inventory_, worth); next != nullptr;) {
-    ObjectEntry* const copy = recency.copy_before(*next);
-    const bool is_copy_first = copy != nullptr && !must_stay(*copy);
-    ObjectEntry& entry = is_copy_first ? *copy : *std::exchange(next, recency.next_warmer(*next));
-    const bool is_leased = bounds_leases && all_leased_.contains(entry);
-    if (is_leased && ++leased_passed_ > recency.size(worth) / 2) break;
+  for (ObjectEntry* next = walk_.resume(inventory_, Worth::kClean); next != nullptr;) {
+    ObjectEntry& entry = *std::exchange(next, recency.next_warmer(*next));
     if (must_stay(entry)) {
       if (budget.look()) continue;
       walk_.pause_after(inventory_, entry);
@@ -152,7 +144,7 @@ bool Eviction::take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budg
     const bool is_needed = bytes - Footprint::padded(entry.size_bytes) < wanted.bytes;
     const bool is_ahead = bytes <= ahead.bytes && victims_.size() < ahead.objects;
     const bool is_taken = (is_needed || is_ahead) && victims_.size() < budget.left();
-    if (entry.size_bytes < wanted.object_bytes_min || !(victims_.empty() || is_taken)) break;
+    if (!victims_.empty() && !is_taken) break;
     if (wanted.ends_at_cache && entry.safety == Safety::kExpendable) break;
     take_in_hand(entry);
   }

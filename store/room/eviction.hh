@@ -50,8 +50,7 @@ class RecencyWalk {
 // Victims go in batches, because all pin cells must be read once for each batch: stop new pins on
 // all of them, read the cells, give back those that are held, discard the rest.
 //
-// What readers elsewhere are in the middle of goes only where nothing else of its worth makes room:
-// an only copy is not lost so that a reader need not begin again.
+// What readers elsewhere are in the middle of goes only where nothing else makes room.
 //
 // A call ends: each round frees objects, or finds that readers came to hold all that were chosen,
 // which it takes so often and no more. It costs O(budget + pins).
@@ -60,12 +59,8 @@ class RecencyWalk {
 class Eviction {
  public:
   struct Coldest {
-    uint64_t bytes = 0;  // with their padding
-    // Only objects in this range of the arena.
-    uint64_t start = 0;
-    uint64_t end = UINT64_MAX;
-    uint64_t object_bytes_min = 0;  // a smaller object ends the batch
-    bool ends_at_cache = false;     // and so does the only copy of a cache object
+    uint64_t bytes = 0;          // with their padding
+    bool ends_at_cache = false;  // the only copy of a cache object ends the batch
   };
 
   Eviction(Inventory& inventory, PinScan& pins, Readers& readers);
@@ -77,9 +72,9 @@ class Eviction {
   // range, unless somebody came to hold a part of it; then another is chosen.
   Room clear_range(uint64_t size_bytes, WorkBudget& budget);
 
-  // Evicts one batch of the coldest objects of this worth, and returns their bytes with padding.
+  // Evicts one batch of the coldest clean objects, and returns their bytes with padding.
   // 0: no such object can go. Nothing: the search goes on in the next call.
-  std::optional<uint64_t> evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  std::optional<uint64_t> evict_coldest(const Coldest& wanted, WorkBudget& budget);
 
   // Evicts those that nobody reads, and that are not moving. REQUIRES: they are evictable.
   void evict_chosen(std::span<const ObjectRef> victims);
@@ -114,15 +109,6 @@ class Eviction {
     bool spares_leases;
     uint64_t allocated_bytes;  // Inventory's total; a new object voids the search
   };
-  // What a paused walk of evict_coldest() is for.
-  struct Purpose {
-    Worth worth = Worth::kClean;
-    uint64_t start = 0;
-    uint64_t end = 0;
-    uint64_t allocated_bytes = 0;
-
-    friend bool operator==(const Purpose&, const Purpose&) = default;
-  };
 
   void learn_pins();
   bool may_fit(uint64_t size_bytes) const;
@@ -131,8 +117,8 @@ class Eviction {
   bool spare_less(uint64_t size_bytes);
   void restart_clearing();
   Room take_cold_ranges(uint64_t stretch_bytes, WorkBudget& budget);
-  Room choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
-  bool take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  Room choose_coldest(const Coldest& wanted, WorkBudget& budget);
+  bool take_coldest(const Coldest& wanted, WorkBudget& budget);
   void end_walk();
   Holding ahead_max() const;
   void take_in_hand(const Clearing::Victims& stretch);
@@ -144,9 +130,9 @@ class Eviction {
   PinScan& pins_;
   Readers& readers_;
   KnownPins known_pins_;
-  KnownPins leased_;      // as of the last choose_victims()
-  KnownPins all_pins_;    // of evict_coldest()
-  KnownPins all_leased_;  // the same
+  KnownPins leased_;       // as of the last choose_victims()
+  KnownPins walk_pins_;    // of evict_coldest()
+  KnownPins walk_leased_;  // the same
   Clearing clearing_;
   const uint64_t ahead_bytes_max_;
   const uint32_t ahead_objects_max_;
@@ -166,9 +152,8 @@ class Eviction {
   uint64_t planned_for_bytes_ = 0;
 
   RecencyWalk walk_;
-  Purpose walk_purpose_;
+  uint64_t walk_allocated_bytes_ = 0;  // Inventory's total; a new object voids the walk
   Spared spared_ = Spared::kUnreadAndLeased;
-  size_t leased_passed_ = 0;
 
   std::vector<uint32_t> pinned_;   // scratch
   Clearing::Victims stretch_;      // scratch

@@ -5,42 +5,38 @@
 
 namespace obj {
 
-std::optional<bool> GapChoice::can_make_room(uint64_t extent_bytes, Going going,
-                                             WorkBudget& budget) {
-  if (gaps_.unheld_bytes(going) < extent_bytes || !gaps_.has_one_for(extent_bytes)) return false;
+std::optional<bool> GapChoice::can_make_room(uint64_t extent_bytes, WorkBudget& budget) {
+  if (gaps_.unheld_bytes(going_) < extent_bytes || !gaps_.has_one_for(extent_bytes)) return false;
   // Some gap has at least the average room.
   const uint64_t room_bytes =
-      gaps_.bytes() - std::min(gaps_.staying_bytes_max(going), gaps_.bytes());
+      gaps_.bytes() - std::min(gaps_.staying_bytes_max(going_), gaps_.bytes());
   if (room_bytes / gaps_.all().size() >= extent_bytes + Footprint::kPageBytes) return true;
-  const std::optional<Choice> choice = choose(extent_bytes, going, budget);
+  const std::optional<Choice> choice = choose(extent_bytes, budget);
   if (!choice) return std::nullopt;
   return choice->gap.has_value();
 }
 
-std::optional<GapChoice::Choice> GapChoice::choose(uint64_t extent_bytes, Going going,
-                                                   WorkBudget& budget) {
+std::optional<GapChoice::Choice> GapChoice::choose(uint64_t extent_bytes, WorkBudget& budget) {
   if (!has_begun()) {
     gaps_number_ = gaps_.number();
-    answers_ = {};
+    answer_.reset();
     stage_ = Stage::kNone;
   }
-  std::optional<Choice>& answer = answers_[static_cast<size_t>(going)];
-  if (answer) return answer;
+  if (answer_) return answer_;
   const Gaps::Gap& largest = gaps_.largest();
   const uint64_t sure_bytes =
-      gaps_.largest_bytes() - std::min(gaps_.staying_bytes_max(going), gaps_.largest_bytes());
+      gaps_.largest_bytes() - std::min(gaps_.staying_bytes_max(going_), gaps_.largest_bytes());
   if (ExtentAllocator::fits_between(largest.start, largest.start + sure_bytes, extent_bytes)) {
-    return Choice{largest, sure_bytes};
+    return Choice{largest};
   }
-  if (stage_ == Stage::kNone || going != going_) begin(extent_bytes, going);
-  answer = search(budget);
-  return answer;
+  if (stage_ == Stage::kNone) begin(extent_bytes);
+  answer_ = search(budget);
+  return answer_;
 }
 
-void GapChoice::begin(uint64_t extent_bytes, Going going) {
+void GapChoice::begin(uint64_t extent_bytes) {
   stage_ = Stage::kLoads;
   extent_bytes_ = extent_bytes;
-  going_ = going;
   next_slot_ = 0;
   next_gap_ = 0;
   loads_.clear();
@@ -48,7 +44,6 @@ void GapChoice::begin(uint64_t extent_bytes, Going going) {
   candidates_.clear();
   holes_.clear();
   holes_left_.reset();
-  best_bytes_ = 0;
   const Ledger& ledger = inventory_.ledger();
   const uint64_t objects = ledger.unsealed.objects + ledger.sealed.objects +
                            ledger.withdrawn.objects + ledger.withheld.objects;
@@ -59,11 +54,10 @@ void GapChoice::begin(uint64_t extent_bytes, Going going) {
 std::optional<GapChoice::Choice> GapChoice::search(WorkBudget& budget) {
   if (stage_ == Stage::kLoads && measure_loads(budget)) stage_ = Stage::kRanking;
   if (stage_ == Stage::kRanking && rank(budget)) {
-    if (candidates_.empty()) return Choice{std::nullopt, 0};
+    if (candidates_.empty()) return Choice{};
     const Candidate& first = candidates_.front();
-    if (first.room_bytes >= extent_bytes_ || loads_.size() == 1) {
-      return choice_of(first.gap, first.room_bytes);
-    }
+    if (first.room_bytes >= extent_bytes_) return Choice{gaps_.all()[first.gap]};
+    if (loads_.size() == 1) return Choice{};
     stage_ = Stage::kSizes;
     next_slot_ = 0;
   }
@@ -139,10 +133,9 @@ std::optional<GapChoice::Choice> GapChoice::try_candidates(WorkBudget& budget) {
     if (!plan_moves(candidate, budget)) return std::nullopt;
     holes_left_.reset();
     const uint64_t room_bytes = room_in(candidate.gap, candidate.staying, extent_bytes_);
-    if (room_bytes >= extent_bytes_) return choice_of(candidate.gap, room_bytes);
-    best_bytes_ = std::max(best_bytes_, room_bytes);
+    if (room_bytes >= extent_bytes_) return Choice{gaps_.all()[candidate.gap]};
   }
-  return Choice{std::nullopt, best_bytes_};
+  return Choice{};
 }
 
 // Plans moves from this gap to the others, the largest object first and by best fit, until the
@@ -180,11 +173,6 @@ bool GapChoice::plan_moves(Candidate& candidate, WorkBudget& budget) {
 
 uint64_t GapChoice::room_in(size_t gap, const Footprint& staying, uint64_t extent_bytes) const {
   return staying.room_in(gaps_.all()[gap].start, gaps_.all()[gap].end, extent_bytes);
-}
-
-GapChoice::Choice GapChoice::choice_of(size_t gap, uint64_t room_bytes) const {
-  if (room_bytes < extent_bytes_) return {std::nullopt, room_bytes};
-  return {gaps_.all()[gap], room_bytes};
 }
 
 }  // namespace obj

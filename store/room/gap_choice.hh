@@ -2,7 +2,6 @@
 // store/room/gap_choice.hh -- finds the gap that can be emptied for a new object.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -27,16 +26,17 @@ class GapChoice {
  public:
   struct Choice {
     std::optional<Gaps::Gap> gap;  // empty if none can be emptied far enough
-    uint64_t room_bytes;           // the most that a gap can offer
   };
 
-  GapChoice(const Inventory& inventory, const Gaps& gaps) : inventory_(inventory), gaps_(gaps) {}
+  // `going`: the objects that need no place afterwards.
+  GapChoice(const Inventory& inventory, const Gaps& gaps, Going going)
+      : inventory_(inventory), gaps_(gaps), going_(going) {}
 
   // A gap in which the extent fits, once the objects that stay are packed or moved to other gaps.
   // REQUIRES: the gaps are learnt; one snapshot serves one size.
-  std::optional<Choice> choose(uint64_t extent_bytes, Going going, WorkBudget& budget);
+  std::optional<Choice> choose(uint64_t extent_bytes, WorkBudget& budget);
   // Whether choose() would find a gap. Faster where the totals show that.
-  std::optional<bool> can_make_room(uint64_t extent_bytes, Going going, WorkBudget& budget);
+  std::optional<bool> can_make_room(uint64_t extent_bytes, WorkBudget& budget);
   // Whether choose() was called for this snapshot.
   bool has_begun() const { return gaps_number_ == gaps_.number(); }
 
@@ -59,7 +59,7 @@ class GapChoice {
   };
   enum class Stage : uint8_t { kNone, kLoads, kRanking, kSizes, kMoves };
 
-  void begin(uint64_t extent_bytes, Going going);
+  void begin(uint64_t extent_bytes);
   std::optional<Choice> search(WorkBudget& budget);
   template <class Visit>
   bool visit_staying(WorkBudget& budget, Visit visit);
@@ -69,24 +69,22 @@ class GapChoice {
   std::optional<Choice> try_candidates(WorkBudget& budget);
   bool plan_moves(Candidate& candidate, WorkBudget& budget);
   uint64_t room_in(size_t gap, const Footprint& staying, uint64_t extent_bytes) const;
-  Choice choice_of(size_t gap, uint64_t room_bytes) const;
 
   const Inventory& inventory_;
   const Gaps& gaps_;
+  const Going going_;
   uint64_t gaps_number_ = 0;
-  std::array<std::optional<Choice>, 2> answers_;  // by Going
+  std::optional<Choice> answer_;
   uint64_t steps_ = 0;
 
   Stage stage_ = Stage::kNone;
   uint64_t extent_bytes_ = 0;
-  Going going_ = Going::kClean;
   uint32_t next_slot_ = 0;
   size_t next_gap_ = 0;
   std::vector<Footprint> loads_;       // for each gap, what stays in it
   std::vector<Candidate> candidates_;  // the most room first; those that failed are removed
   Sizes<std::less<>> holes_;           // one for each gap, once it is packed
   std::optional<Sizes<std::less<>>> holes_left_;  // by the moves out of the first candidate
-  uint64_t best_bytes_ = 0;
 };
 
 }  // namespace obj

@@ -48,7 +48,6 @@ class Gaps {
   uint64_t number() const { return number_; }
 
   size_t fixed_objects() const { return fixed_objects_; }
-  uint64_t fixed_clean_bytes() const { return fixed_clean_.bytes; }
   // The evictable objects that nobody holds.
   Holding going(Going going) const;
   // Their bytes, and the free ones.

@@ -35,7 +35,7 @@ class Recency {
   }
   // Says which of any two objects leaves first. Above 0 and below UINT64_MAX.
   static uint64_t rank(const ObjectEntry& entry) {
-    return uint64_t{index(std::min(entry.tier(), Tier::kWantedCopy))} << kStampBits | entry.used_at;
+    return uint64_t{index(entry.tier())} << kStampBits | entry.used_at;
   }
 
   void add_warmest(ObjectEntry& entry) {
@@ -82,32 +82,23 @@ class Recency {
   }
   ObjectEntry* coldest(Worth worth) {
     ObjectEntry* const entry = coldest(first_tier(worth));
-    return entry != nullptr ? entry : coldest(last_tier(worth));
+    return entry == nullptr && worth == Worth::kClean ? coldest(Tier::kClean) : entry;
   }
   // Of the same worth.
   ObjectEntry* next_warmer(ObjectEntry& entry) {
     PlaceList& entries = order_of(entry).entries;
     const auto next = std::next(entries.iterator_to(entry));
     if (next != entries.end()) return &*next;
-    const Tier last = last_tier(entry.worth());
-    return entry.tier() == last ? nullptr : coldest(last);
-  }
-
-  // The wanted copy that must leave before this only copy, if there is one. A copy stays only
-  // beside objects that are more than twice as old.
-  ObjectEntry* copy_before(const ObjectEntry& only_copy) {
-    ObjectEntry* const copy = coldest(Tier::kWantedCopy);
-    if (copy == nullptr || only_copy.tier() != Tier::kOnlyCopy) return nullptr;
-    return age_ns(only_copy) > 2 * age_ns(*copy) ? nullptr : copy;
+    return entry.tier() == Tier::kNewCopy ? coldest(Tier::kClean) : nullptr;
   }
 
   size_t size(Worth worth) const {
     const size_t first = entries(first_tier(worth)).size();
-    return worth == Worth::kBeingSpilled ? first : first + entries(last_tier(worth)).size();
+    return worth == Worth::kClean ? first + entries(Tier::kClean).size() : first;
   }
   uint64_t bytes(Worth worth) const {
     const uint64_t first = bytes(first_tier(worth));
-    return worth == Worth::kBeingSpilled ? first : first + bytes(last_tier(worth));
+    return worth == Worth::kClean ? first + bytes(Tier::kClean) : first;
   }
   uint64_t bytes(Tier tier) const { return orders_[index(tier)].bytes; }
   const PlaceList& entries(Tier tier) const { return orders_[index(tier)].entries; }
@@ -147,10 +138,6 @@ class Recency {
   static constexpr Tier first_tier(Worth worth) {
     if (worth == Worth::kBeingSpilled) return Tier::kBeingSpilled;
     return worth == Worth::kClean ? Tier::kNewCopy : Tier::kOnlyCopy;
-  }
-  static constexpr Tier last_tier(Worth worth) {
-    if (worth == Worth::kBeingSpilled) return Tier::kBeingSpilled;
-    return worth == Worth::kClean ? Tier::kClean : Tier::kWantedCopy;
   }
   Order& order_of(const ObjectEntry& entry) { return orders_[index(entry.tier())]; }
   static void count_step(Order& order, ObjectEntry& entry) {

@@ -28,8 +28,8 @@ void ReserveResidents::learn_staying() {
 
 bool ReserveResidents::may_go(const ObjectEntry& entry) const {
   const uint32_t slot = inventory_.slot_of(entry);
-  return entry.may_go(inventory_.has_storage()) && !inventory_.puts().is_held(slot) &&
-         owner_pins_.count(slot) == 0 && !std::ranges::binary_search(staying_, slot);
+  return entry.may_go() && !inventory_.puts().is_held(slot) && owner_pins_.count(slot) == 0 &&
+         !std::ranges::binary_search(staying_, slot);
 }
 
 // How many it looked at. They become the youngest, so that those that stay are met last.

@@ -13,7 +13,7 @@ std::optional<bool> SpillOutlook::could_fit(uint64_t extent_bytes, WorkBudget& b
   }
   std::optional<bool> fits;
   if (gaps_.learn(budget, Gaps::Fixed::kAfterSpills)) {
-    fits = choice_.can_make_room(extent_bytes, Going::kAll, budget);
+    fits = choice_.can_make_room(extent_bytes, budget);
   }
   looks_ += budget.looks();
   if (fits) stop();

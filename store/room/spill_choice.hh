@@ -23,7 +23,7 @@ namespace obj {
 class SpillOutlook {
  public:
   SpillOutlook(Inventory& inventory, PinScan& pins, LeasedMoves& leases)
-      : gaps_(inventory, pins, leases), choice_(inventory, gaps_) {}
+      : gaps_(inventory, pins, leases), choice_(inventory, gaps_, Going::kAll) {}
 
   // Returns nothing if the search has paused. The next call with this size continues it.
   std::optional<bool> could_fit(uint64_t extent_bytes, WorkBudget& budget);

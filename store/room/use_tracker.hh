@@ -2,13 +2,11 @@
 // store/room/use_tracker.hh -- when each object was last used, and which ones await a reader.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <optional>
 
 #include "store/inventory.hh"
 #include "store/room/room_maker.hh"
-#include "store/room/work_budget.hh"
 
 namespace obj {
 
@@ -96,23 +94,15 @@ class UseTracker {
   // from counting as later than new puts. A *turnover* is the allocation of one arena of bytes.
   [[gnu::noinline]] void catch_up() {
     constexpr uint64_t kTimesATurnover = 16;
-    const uint64_t allocated_bytes = inventory_.allocated_bytes();
-    const uint64_t capacity_bytes = inventory_.ledger().capacity_bytes;
-    catch_up_at_bytes_ = allocated_bytes + capacity_bytes / kTimesATurnover;
+    catch_up_at_bytes_ =
+        inventory_.allocated_bytes() + inventory_.ledger().capacity_bytes / kTimesATurnover;
     maker_.drain_touches();
-    if (allocated_bytes >= next_turnover_bytes_) {
-      next_turnover_bytes_ = allocated_bytes + capacity_bytes;
-      turnover_stamps_ = {turnover_stamps_[1], inventory_.recency().now()};
-    }
-    inventory_.cool_copies(turnover_stamps_[0], WorkBudget::kLooksMax);
   }
 
   Inventory& inventory_;
   RoomMaker& maker_;
-  uint64_t catch_up_at_bytes_ = 0;  // of Inventory::allocated_bytes(), as is the next
-  uint64_t next_turnover_bytes_ = 0;
-  uint64_t next_learning_stamp_ = 0;           // of learn_earlier()
-  std::array<uint64_t, 2> turnover_stamps_{};  // of the last two turnovers, the earlier first
+  uint64_t catch_up_at_bytes_ = 0;    // of Inventory::allocated_bytes()
+  uint64_t next_learning_stamp_ = 0;  // of learn_earlier()
 };
 
 }  // namespace obj
