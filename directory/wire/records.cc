@@ -119,10 +119,7 @@ bool from_wire(const AnswerRecord& record, Answer& answer) {
 
 bool from_brief_code(uint16_t code, AttributesRef& attributes) {
   static const std::array kByCode{
-      AttributesRef(),
-      AttributesRef({.is_replacing = true}),
-      AttributesRef({.retention = Retention::kKeep}),
-      AttributesRef({.retention = Retention::kKeep, .is_replacing = true}),
+      AttributesRef(), AttributesRef({.is_replacing = true}),
       AttributesRef({.retention = Retention::kCache}),
       AttributesRef({.retention = Retention::kCache, .is_replacing = true})};
   if (code >= kByCode.size()) return false;

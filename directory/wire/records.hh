@@ -117,7 +117,7 @@ bool says_nothing(const ChangeRecord& record);
 // What a brief answer has in place of attributes.
 inline uint16_t brief_code(const AttributesRef& attributes) {
   return static_cast<uint16_t>((attributes.is_replacing() ? 1 : 0) |
-                               (attributes.is_kept() ? 2 : 0) | (attributes.is_cache() ? 4 : 0));
+                               (attributes.is_cache() ? 2 : 0));
 }
 // All answers with one code share their attributes. False: no attributes have this code.
 [[nodiscard]] bool from_brief_code(uint16_t code, AttributesRef& attributes);
