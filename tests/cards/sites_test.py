@@ -32,7 +32,7 @@ def cluster_of(store):
 
 def reads_over_cards(reader, holder):
     before = mock_cards.count("bytes", mock_cards.ALL)
-    holder.put("x", VALUE, visible=True)
+    holder.put("x", VALUE)
     assert reader.get("x", DEADLINE) == VALUE
     holder.delete("x")
     return mock_cards.count("bytes", mock_cards.ALL) - before >= MIB
@@ -74,7 +74,7 @@ def test_all_queue_pairs_have_the_class_and_level_of_nccl_unless_they_are_set(
     before = counts()
     with two_nodes(**settings) as (reader, holder):
         wait_until(lambda: reads_over_cards(reader, holder) and counts()[3] > before[3])
-        holder.put("part", VALUE, visible=True)
+        holder.put("part", VALUE)
         own_bytes = mock_cards.count("bytes")
         wait_until(lambda: reader.read_range("part", 0, MIB, timeout=DEADLINE)
                    and mock_cards.count("bytes") >= own_bytes + MIB)

@@ -142,7 +142,7 @@ TEST_P(BufferFences, hold_when_objd_dies) {
   end_of(request);
   buffer.fill(kCanary);
   holder.go_on();
-  put(holder.client, id_of("served"), "again");
+  status_of(holder.client);  // it runs again
   reader.objd->kill();
   EXPECT_TRUE(buffer.has_only(kCanary));
 }

@@ -11,9 +11,10 @@ import bisect
 import collections
 import dataclasses
 import math
+from collections.abc import Iterator
 
 NEVER = math.inf
-REPORT_S = 0.1  # a node reports a put to the directories well within this time
+NO_OBJECT = {"NotFoundError", "LostError"}
 
 
 @dataclasses.dataclass(eq=False)
@@ -39,7 +40,6 @@ class Call:
     text: str = ""
     is_unknown: bool = False  # the error says that the call may have taken effect
     read: int | None = None  # the number of the put; -1: no put has these bytes
-    hidden_by: "Call | None" = None  # a visible put that had returned before this put began
 
     @property
     def is_ok(self):
@@ -51,8 +51,9 @@ class Call:
         return self.error in {"ExistsError", "UnavailableError", "StoreFullError"}
 
     @property
-    def is_exclusive(self):
-        return self.options.get("exclusive", False)
+    def was_never_sealed(self) -> bool:
+        """A put with replicas or a record is sealed before they are made, and may then fail."""
+        return self.is_refused and self.replicas == 1 and not self.options.get("durable")
 
     @property
     def replicas(self):
@@ -98,8 +99,10 @@ Violation = collections.namedtuple("Violation", "promise name what")
 BYTES = "reads give the bytes of a put"
 KEPT = "nothing is freed without a request"
 DELETED = "nothing deleted is read again"
-HIDDEN = "no other node reads a hidden put"
-ONE_WINNER = "one exclusive put wins"
+FOUND = "a put that has returned is found from every node"
+ONE_WINNER = "at most one put of a name wins"
+SOME_WINNER = "a put loses only to another put"
+NO_LOSER = "a put that has lost is never read"
 NO_LOST_STEP = "a counter loses no step"
 REPLACED = "nothing replaced is read again"
 UNSEEN = "a failed replace is never seen"
@@ -125,9 +128,8 @@ class Promises:
                 self.by_number[call.number] = call
             elif call.kind in {"delete", "end"}:
                 self.removals[call.name or call.job].append(call)
-            if call.is_ok and (call.kind == "delete" or call.is_exclusive):
+            if call.is_ok and call.kind in {"put", "delete"}:
                 self.decided[call.node].append(call)
-        self.audited = {call.read for call in history.calls if call.kind == "audit"}
         self.absences = [set() for _ in range(history.nodes)]
         for time, node in [*history.disconnects, *((t, node) for t, _, node in history.kills)]:
             before = [call.begin for call in self.decided[node] if call.end < time]
@@ -138,14 +140,16 @@ class Promises:
     def violations(self):
         found = []
         for call in self.history.calls:
-            if call.kind == "put" and call.is_ok and call.is_exclusive:
+            if call.kind == "put" and call.is_ok:
                 found += self.check_one_winner(call)
+            elif call.kind == "put" and call.error == "ExistsError":
+                found += self.check_some_winner(call)
             elif call.kind in {"get", "audit"} and call.end != NEVER and call.name in self.replaces:
                 found += self.check_bytes(call) or self.check_current(call)
             elif call.kind in {"get", "audit"} and call.end != NEVER:
                 found += self.check_bytes(call) or [*self.check_kept(call),
                                                     *self.check_not_deleted(call),
-                                                    *self.check_not_hidden(call)]
+                                                    *self.check_no_loser(call)]
         return found + [*self.check_steps(), *self.check_agreement()]
 
     # ---- the promises
@@ -171,7 +175,7 @@ class Promises:
 
     def check_no_gap(self, get):
         """A node that is cut off, or whose leader has lost the holders, knows no better."""
-        if get.kind == "get" and (get.error not in {"NotFoundError", "LostError"} or any(
+        if get.kind == "get" and (get.error not in NO_OBJECT or any(
                 begin <= get.end and get.begin <= end
                 for absences in self.absences for begin, end in absences)):
             return
@@ -199,43 +203,29 @@ class Promises:
         """A failed put is no request, so this also shows that it removes nothing else."""
         if get.error in {"DisconnectedError", "TimedOutError"} and get.kind == "get":
             return
-        if get.error and get.error not in {"NotFoundError", "LostError"} and any(
+        if get.error and get.error not in NO_OBJECT and any(
                 node == get.node and since < get.end and get.begin < until
                 for since, until, node in self.history.unreadable):
             return  # the node cannot read its record now, and says so
         for put in self.puts[get.name]:
             if not put.is_ok or get.begin < put.end or get.read == put.number:
                 continue
-            # A node reads its own put. A replica may move, and other nodes may read a rival.
-            is_own = put.node == get.node and put.replicas == 1
-            if is_own and self.killed(put.begin, get.end) & {put.node}:
-                is_own = get.kind == "audit"
-            if is_own and self.may_have_moved(put, get.end):  # then another node must read it
-                is_own = get.kind == "audit" and put.number not in self.audited
-            is_missed = is_own or (get.kind == "audit" and get.read is None)
-            if is_missed and self.must_exist(put, get.end):
+            if not self.must_exist(put, get.end):
+                continue
+            if get.kind == "audit" or self.is_on_node(put, get):
                 yield Violation(KEPT, get.name, f"{get}\n    missed {put}")
+            elif self.denies(get, put):
+                yield Violation(FOUND, get.name, f"{get}\n    missed {put}")
 
     def check_not_deleted(self, get):
         put = self.by_number.get(get.read)
-        if not put or not (put.is_ok or put.is_refused):
-            return
-        for removal in self.removals_of(put):
-            if not removal.is_ok or removal.begin < put.end or get.begin < removal.end:
-                continue
-            if not self.exception_1(put, removal, get) and not self.exception_2(put, removal):
-                yield Violation(DELETED, get.name, f"{get}\n    after {removal}")
-                return
+        if put and (removal := self.removal_before(put, get)):
+            yield Violation(DELETED, get.name, f"{get}\n    after {removal}")
 
-    def check_not_hidden(self, get):
-        """The directory shows the second put while the holder of the first is absent."""
+    def check_no_loser(self, get: Call) -> Iterator[Violation]:
         put = self.by_number.get(get.read)
-        first = put and put.hidden_by
-        if not first or get.node == put.node or self.is_requested(first, get.end):
-            return
-        if not any(begin <= get.end and first.begin <= end
-                   for begin, end in self.absences[first.node]):
-            yield Violation(HIDDEN, get.name, f"{get}\n    in place of {first}")
+        if put and put.was_never_sealed:
+            yield Violation(NO_LOSER, get.name, f"{get}\n    of {put}")
 
     def check_one_winner(self, later):
         def makes_room(first, second):
@@ -244,9 +234,14 @@ class Promises:
                 or self.may_have_died(first, second.end))
 
         for earlier in self.puts[later.name]:
-            if earlier.is_ok and earlier.is_exclusive and earlier.end < later.end:
+            if earlier.is_ok and earlier.end < later.end:
                 if not makes_room(earlier, later) and not makes_room(later, earlier):
                     yield Violation(ONE_WINNER, later.name, f"{later}\n    after {earlier}")
+
+    def check_some_winner(self, loser: Call) -> Iterator[Violation]:
+        if not any(put is not loser and put.begin < loser.end and not put.was_never_sealed
+                   and not self.removal_before(put, loser) for put in self.puts[loser.name]):
+            yield Violation(SOME_WINNER, loser.name, f"{loser}")
 
     # ---- the exceptions
 
@@ -256,16 +251,6 @@ class Promises:
             return False
         return any(begin <= removal.end and get.begin <= end
                    for begin, end in self.absences[get.node])
-
-    def exception_2(self, put, removal):
-        """The leader had not heard of the put, and its node was cut off or it was a second one."""
-        if removal.kind != "delete" or self.heard_at(put) < removal.begin:
-            return False
-        if any(begin < removal.end and removal.begin < end
-               for begin, end in self.absences[put.node]):
-            return True
-        return any(other is not put and other.begin < removal.end
-                   and not self.is_gone(other, removal.begin) for other in self.puts[put.name])
 
     def exception_3(self, job, time):
         """The job's node was silent for the loss timeout and the grace period; others were not."""
@@ -278,20 +263,21 @@ class Promises:
                 return True
         return False
 
-    def exception_4(self, old, put):
-        """All holders of `old` may have been lost or dead while the exclusive `put` was decided."""
+    def exception_4(self, old, call):
+        """All holders of `old` may have been lost or dead while `call` was decided."""
         lost = {node for node, absences in enumerate(self.absences) for begin, end in absences
-                if begin + self.history.loss_s <= min(end, put.end) and put.begin <= end}
+                if begin + self.history.loss_s <= min(end, call.end) and call.begin <= end}
         if old.replicas == 1:
-            return put.is_exclusive and old.node in lost
-        return put.is_exclusive and len(lost) + self.kills(old, put.end) >= old.replicas
+            return old.node in lost
+        return len(lost) + self.kills(old, call.end) >= old.replicas
 
     # ---- facts
 
     def must_exist(self, put, time):
         return not (self.is_requested(put, time) or self.may_have_died(put, time) or any(
-            other is not put and other.begin < time and not other.is_refused
-            and self.exception_4(put, other) for other in self.puts[put.name]))
+            other is not put and put.begin < other.end and other.begin < time
+            and not other.is_refused and self.exception_4(put, other)
+            for other in self.puts[put.name]))
 
     def successor(self, put):
         """Of the replaces that have certainly followed this one, the first to succeed."""
@@ -320,9 +306,25 @@ class Promises:
             return write.end
         return min((time for time in self.history.recoveries if time > write.end), default=NEVER)
 
-    def is_gone(self, put, time):
-        return any(removal.is_ok and self.heard_at(put) < removal.begin and removal.end < time
-                   for removal in self.removals[put.name])
+    def removal_before(self, put: Call, call: Call) -> Call | None:
+        """The delete or end of a scope after which `call` must not meet the put."""
+        if not (put.is_ok or put.is_refused):
+            return None
+        return next((removal for removal in self.removals_of(put)
+                     if removal.is_ok and put.end <= removal.begin and removal.end <= call.begin
+                     and not self.exception_1(put, removal, call)), None)
+
+    def is_on_node(self, put: Call, get: Call) -> bool:
+        """Then the get needs no other node, and has no reason to fail. A replica may move."""
+        return (put.node == get.node and put.replicas == 1 and not self.may_have_moved(put, get.end)
+                and put.node not in self.killed(put.begin, get.end))
+
+    def denies(self, get: Call, put: Call) -> bool:
+        """Whether the get says that the name has no put or another one, without an exception."""
+        if get.read is None:
+            return get.error in NO_OBJECT and not self.exception_4(put, get)
+        return not any(begin <= put.end and get.begin <= end  # exception 1
+                       for begin, end in self.absences[get.node])
 
     def killed(self, begin, end):
         return {node for since, until, node in self.history.kills if since < end and begin < until}
@@ -347,9 +349,3 @@ class Promises:
         calls = self.decided[node]
         at = bisect.bisect_right(calls, time, key=lambda call: call.begin)
         return calls[at].end if at < len(calls) else NEVER
-
-    def heard_at(self, put):
-        if put.is_ok and put.replicas > 1:
-            return put.end
-        # On a node that has stalled, the first call may overtake the report.
-        return self.contact_after(put.node, self.contact_after(put.node, put.end + REPORT_S))

@@ -21,6 +21,7 @@ from objd._store import connect_alone
 from chaos_promises import Call, History, Job, Promises, Violation
 from chaos_reads import WAYS
 from chaos_site import GRACE_S, LOSS_S
+from support.places import is_here
 
 PATIENCE_S = 60  # for what must happen; only a failing test waits that long
 SERVICE = "service returns"
@@ -33,9 +34,8 @@ NAME_BYTES_MAX = 1024
 BURST = 128  # so many long names exceed any one message
 
 # What the writers of a name do. Without deletes, nothing excuses a loss.
-Habit = collections.namedtuple("Habit", "exclusive scoped deletes")
-HABITS = [Habit(0, 0, True), Habit(0, 0, True), Habit(0, 0, False), Habit(1, 0, True),
-          Habit(1, 0, False), Habit(0, 1, False), Habit(0.3, 0.3, True)]
+Habit = collections.namedtuple("Habit", "scoped deletes")
+HABITS = [*[Habit(0, True)] * 3, *[Habit(0, False)] * 2, Habit(1, False), Habit(0.3, True)]
 
 
 def value_of(number):
@@ -139,7 +139,10 @@ class Client:
     def count(self, name=COUNTER):
         """A counter that was lost begins anew, and the number of that call tells it apart."""
         def action(store, call):
-            version = store.lookup([name], timeout=2)[0].version or 0
+            found, = store.lookup([name], timeout=2)
+            if found.place == "lost":
+                store.delete(name)
+            version = found.version or 0
             first, count = store.get(name, 2, if_exists=True) if version else (call.number, 0)
             call.options = {"count": (first, count + 1), "version": version}
             store.put(name, (first, count + 1), timeout=2, replicas=2,
@@ -150,7 +153,7 @@ class Client:
         """A get that tries until it has the object, or is told that there is none."""
         deadline = time.monotonic() + PATIENCE_S
         while (call := self.get(name, timeout=2)).error and time.monotonic() < deadline:
-            if call.error in {"NotFoundError", "LostError"}:
+            if call.error in chaos_promises.NO_OBJECT:
                 break
         call.kind = "audit"
 
@@ -208,7 +211,7 @@ class Run(contextlib.ExitStack):
         return f"{dice.randrange(len(HABITS))}/{newest - age}"
 
     def replicate(self, client, dice):
-        """A put with a rival may wait for its whole timeout, so these have their own client."""
+        """During a fault these may wait for their whole timeout, so they have their own client."""
         self.write(client, dice, dice.choice((2, 2, 3)))
 
     def write(self, client, dice, replicas=1):
@@ -219,7 +222,7 @@ class Run(contextlib.ExitStack):
         elif dice.random() < 0.003:
             client.end_job()
         else:
-            options = {"replicas": replicas, "exclusive": dice.random() < habit.exclusive}
+            options = {"replicas": replicas}
             if self.site.has_storage and dice.random() < self.DURABLE_SHARE:
                 options["durable"] = True
             job = client.job() if dice.random() < habit.scoped else None
@@ -256,23 +259,21 @@ class Run(contextlib.ExitStack):
 
     def outdate(self, old, new, process, reader, dice):
         """The reader's node learns that `old` has a name. Then that put is replaced, or deleted,
-        or `old` has a hidden one. A read corrects the hint, so each change has its own name."""
-        for change in "replace", "delete", "hide":
+        or followed by another. A read corrects the hint, so each change has its own name."""
+        for change in "replace", "delete", "put again":
             name = f"hinted{next(Client.numbers)}"
-            put = old.replace(name) if change == "replace" else old.put(name, visible=True)
+            put = old.replace(name) if change == "replace" else old.put(name)
             if not put.is_ok:
                 return
             for each in None, process:
                 reader.get(name, way="single", process=each)
             if change == "replace":
                 new.replace(name)
-            elif new.delete(name).is_ok and change == "hide":
-                if (first := new.put(name, visible=True)).is_ok:
-                    old.put(name).hidden_by = first
+            elif new.delete(name).is_ok and change == "put again":
+                new.put(name)
+                old.put(name)
             for each in dice.sample([None, process], 2):
                 reader.get(name, way=dice.choice(WAYS), process=each)
-            if change == "hide":
-                new.delete(name)
 
     def outdater(self, node):
         """Returns outdate() as a step, with two other nodes and a second process of this one."""
@@ -300,7 +301,7 @@ class Run(contextlib.ExitStack):
                 if outside not in side]
 
     def restart(self, node):
-        """False: the node has refused, as it does while a put waits for other nodes."""
+        """False: the node has refused, as it does while a put waits for its replicas."""
         began = time.time()
         complaint = self.site.restart(node)
         if complaint and "try again" not in complaint:
@@ -356,10 +357,10 @@ class Run(contextlib.ExitStack):
         self.note("healed")
 
     def serves(self):
-        """Each node makes a replicated exclusive put, which the next one reads and deletes."""
+        """Each node makes a replicated put, which the next one reads and deletes."""
         for writer, reader in zip(self.auditors, self.auditors[1:] + self.auditors):
             name = f"probe{next(Client.numbers)}"
-            if not (writer.put(name, exclusive=True, replicas=2).is_ok
+            if not (writer.put(name, replicas=2).is_ok
                     and reader.get(name, timeout=2).is_ok and reader.delete(name).is_ok):
                 return False
         return True
@@ -393,10 +394,6 @@ class Run(contextlib.ExitStack):
                                            outdaters[node], self.burst))]
         if not self.recover():
             return
-        # A node uses no hints while it stores a hidden put, and the writers soon make some.
-        dice = random.Random(self.seed)
-        for outdate, reader in [*zip(outdaters, self.auditors)] * 15:
-            outdate(reader, dice)
         for thread in threads:
             thread.start()
         first = self.first_faults()
@@ -452,7 +449,7 @@ class PoolRun(Run):
         self.site.pause(victim)
         time.sleep(self.VOID_S)
         stores = [each.connected() for each in self.auditors if each.node != victim]
-        only = {name for name in list(stored) if not any(name in store for store in stores)}
+        only = {name for name in list(stored) if not any(is_here(each, name) for each in stores)}
         self.site.kill(victim)
         self.auditors[victim].close()
         self.site.heal()
@@ -486,7 +483,7 @@ class PoolRun(Run):
         if not self.recover():
             return
         survivors = [name for name in stored if name not in lost]
-        self.moved += sum(name not in self.auditors[0].connected() for name in survivors)
+        self.moved += sum(not is_here(self.auditors[0].connected(), name) for name in survivors)
         self.check(survivors)
         self.auditors[-1].connected().delete_prefix("pooled")
 
@@ -521,16 +518,24 @@ def plant_idle_delete(run, name):
     run.auditors[2].get(name, timeout=2)
 
 
-def plant_shown_rival(run, name):
-    first = run.auditors[0].call(Call("put", 0, name), lambda *_: None)
-    run.auditors[1].put(name, visible=True).hidden_by = first
+def plant_idle_put(run: Run, name: str) -> None:
+    run.auditors[0].call(Call("put", 0, name), lambda *_: None)
     run.auditors[2].get(name, timeout=2, way="batch")
 
 
 def plant_two_winners(run, name):
-    run.auditors[0].put(name, exclusive=True)
-    run.auditors[1].call(Call("put", 1, name, options={"exclusive": True}),
-                         lambda store, call: store.put(name, value_of(call.number)))
+    run.auditors[0].put(name)
+    run.auditors[1].call(Call("put", 1, name), lambda store, call: (
+        store.put(name, value_of(call.number), replace=True)))
+
+
+def plant_no_winner(run: Run, name: str) -> None:
+    run.auditors[0].call(Call("put", 0, name), lambda *_: None).error = "ExistsError"
+
+
+def plant_read_loser(run: Run, name: str) -> None:
+    run.auditors[0].put(name).error = "UnavailableError"
+    run.auditors[1].get(name, timeout=2)
 
 
 def plant_lost_step(run, name):
@@ -559,10 +564,8 @@ def plant_gap(run, name):
 
 
 def plant_disagreement(run, name):
-    for node in 0, 1:
-        run.auditors[node].call(Call("replace", node, name), lambda store, call: (
-            store.put(name, value_of(call.number))))
     for auditor in run.auditors[:2]:
+        auditor.replace(name)
         auditor.audit(name)
 
 
@@ -592,8 +595,10 @@ def find_planted(run, plants):
 
 def test_the_checks(site):
     plants = {chaos_promises.BYTES: plant_wrong_bytes, chaos_promises.KEPT: plant_loss,
-              chaos_promises.DELETED: plant_idle_delete, chaos_promises.HIDDEN: plant_shown_rival,
+              chaos_promises.DELETED: plant_idle_delete, chaos_promises.FOUND: plant_idle_put,
               chaos_promises.ONE_WINNER: plant_two_winners,
+              chaos_promises.SOME_WINNER: plant_no_winner,
+              chaos_promises.NO_LOSER: plant_read_loser,
               chaos_promises.NO_LOST_STEP: plant_lost_step,
               chaos_promises.REPLACED: plant_idle_replace,
               chaos_promises.UNSEEN: plant_seen_failure, chaos_promises.NO_GAP: plant_gap,

@@ -135,7 +135,7 @@ def is_empty(site):
     with contextlib.suppress(objd.Error, ValueError):
         for node in site.nodes:
             with objd.connect(site.socket(node)) as store:
-                if store.list() or store.list(cluster=True):
+                if store.list(cluster=False) or store.list():
                     return False
         report = subprocess.run(["objctl", "--socket", site.socket(0), "--json", "scopes"],
                                 capture_output=True, check=False).stdout

@@ -154,11 +154,12 @@ TEST(ClientCards, count_every_object_of_a_call_as_used) {
   for (const auto& [objects, parts] : {std::pair<size_t, size_t>(1024, 1), {64, 32}}) {
     Site site(1, {"--object-store-memory", "16M"});
     for (size_t i = 0; i < objects; i++) {
-      site.set.add(site.nodes[1], std::to_string(i), 4 * kMiB / objects, parts);
+      site.set.add(site.nodes[1], std::to_string(i), 4 * kMiB / objects, parts, OBJ_PUT_CACHE);
     }
     ASSERT_TRUE(site.set.becomes_direct());
     for (int i = 0; i < 96; i++) {
-      RangeSet::write(site.nodes[1], "cold " + std::to_string(i), std::string(kMiB / 4, 'c'));
+      RangeSet::write(site.nodes[1], "cold " + std::to_string(i), std::string(kMiB / 4, 'c'),
+                      OBJ_PUT_CACHE);
       if (i % 8 != 0) continue;
       ASSERT_EQ(site.set.read(), objects * parts) << i;
     }

@@ -21,7 +21,7 @@ namespace obj {
 
 using Flags = std::vector<std::string>;
 
-// Longer than a directory that was started just now takes to be sure that nobody has an object.
+// Long enough for a directory to say that nobody has an object, also on a busy machine.
 inline constexpr int32_t kSureMs = 5'000;
 
 // tests/transports/run chooses the transport.

@@ -40,7 +40,7 @@ class Secret(ClusterCase):
             node.wait_until_ready()
             wait_until(lambda: node.cluster()["has_leader"])
             self.assertEqual(node.status()["config"]["secret_file"]["value"], str(self.secret))
-        nodes[0].run("put", "--visible", "--name", "shared", "-", data=bytes(1 << 20))
+        nodes[0].run("put", "--name", "shared", "-", data=bytes(1 << 20))
         self.assertEqual(nodes[1].get("shared"), 1 << 20)
         self.assertEqual(list(self.secret.parent.iterdir()), [self.secret])
         self.assertEqual((mode_of(self.secret), mode_of(self.secret.parent)), (0o600, 0o700))

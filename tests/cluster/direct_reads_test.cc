@@ -27,7 +27,7 @@ constexpr size_t kMiB = size_t{1} << 20;
 const bool kIsOverVerbs = std::getenv("OBJ_TEST_TRANSPORT") != nullptr;
 
 int put_with(const Client& client, const std::string& name, const std::string& data,
-             uint32_t flags = OBJ_PUT_VISIBLE) {
+             uint32_t flags = 0) {
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
   options.flags = flags;
   const obj_id id = id_of(name);
@@ -194,13 +194,10 @@ TEST_F(DirectReads, leave_every_failure_to_the_daemon) {
   EXPECT_EQ(read(reader().client, "x", 9, 0), kNotFound);
 }
 
-TEST_F(DirectReads, give_no_put_that_is_deleted_replaced_or_hidden) {
-  ASSERT_THAT(put_with(other().client, "twice", "older"), Gives(OBJ_OK));
+TEST_F(DirectReads, give_no_put_that_is_deleted_or_replaced) {
   std::vector<obj_view> views;
-  for (const char* const name : {"twice", "deleted", "replaced"}) {
-    // A visible put would fail on the first name. The later ones wait for its report too.
-    ASSERT_THAT(put_with(holder().client, name, "stale", views.empty() ? 0 : OBJ_PUT_VISIBLE),
-                Gives(OBJ_OK));
+  for (const char* const name : {"other", "deleted", "replaced"}) {
+    ASSERT_THAT(put_with(holder().client, name, "stale"), Gives(OBJ_OK));
     ASSERT_THAT(get(holder().client, id_of(name), views.emplace_back()), Gives(OBJ_OK));
   }
   connect();
@@ -212,18 +209,16 @@ TEST_F(DirectReads, give_no_put_that_is_deleted_replaced_or_hidden) {
   ASSERT_THAT(put_with(other().client, "replaced", "newer", OBJ_PUT_REPLACE), Gives(OBJ_OK));
   EXPECT_EQ(read(reader().client, "deleted"), kNotFound);
   EXPECT_EQ(read(reader().client, "replaced"), "newer");
-  connect();
-  EXPECT_EQ(read(reader().client, "twice"), "older");
 
   obj_ticket ticket{};
-  const obj_id twice = id_of("twice");
-  ASSERT_THAT(obj_ticket_make(holder().client.get(), &twice, &ticket), Gives(OBJ_OK));
+  const obj_id of_ticket = id_of("other");
+  ASSERT_THAT(obj_ticket_make(holder().client.get(), &of_ticket, &ticket), Gives(OBJ_OK));
   obj_range_options options = OBJ_RANGE_OPTIONS_INIT;
   options.tickets = &ticket;
   EXPECT_EQ(read(reader().client, "deleted", 9, 20'000, options), obj_status_name(OBJ_EINVAL));
   const Client fresh = reader().objd->open();
   connect(holder(), fresh);
-  EXPECT_EQ(read(fresh, "twice", 9, 20'000, options), "stale");
+  EXPECT_EQ(read(fresh, "other", 9, 20'000, options), "stale");
 }
 
 // The negative control of the check: the buffer shows that the card has read the next object.
@@ -399,7 +394,7 @@ TEST_F(DirectReads, outlast_a_fork_and_a_restart_of_either_daemon) {
 
 TEST_F(DirectReads, keep_their_objects_from_eviction) {
   const std::string data = pattern(3 * kMiB, 3);
-  ASSERT_THAT(put_with(holder().client, "used", data), Gives(OBJ_OK));
+  ASSERT_THAT(put_with(holder().client, "used", data, OBJ_PUT_CACHE), Gives(OBJ_OK));
   for (int i = 0; i < 14; i++) {
     connect();
     // Over verbs, a client tells its uses ten times a second.
@@ -407,7 +402,8 @@ TEST_F(DirectReads, keep_their_objects_from_eviction) {
     do {
       ASSERT_EQ(read(reader().client, "used"), data.substr(0, 100)) << i;
     } while (monotonic_ns() < until_ns);
-    ASSERT_THAT(put_with(holder().client, "filler " + std::to_string(i), data), Gives(OBJ_OK));
+    ASSERT_THAT(put_with(holder().client, "filler " + std::to_string(i), data, OBJ_PUT_CACHE),
+                Gives(OBJ_OK));
   }
   EXPECT_FALSE(contains(holder().client, id_of("filler 0")));
 }

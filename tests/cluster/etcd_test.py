@@ -297,7 +297,7 @@ def metric(node, name):
 
 def put(node, name):
     """The object's content is its name."""
-    done = call(node, "put", "--keep", "--name", name, "-", text=name, timeout_ms=10_000)
+    done = call(node, "put", "--name", name, "-", text=name, timeout_ms=10_000)
     assert done.returncode == 0, done.stderr
 
 
@@ -375,20 +375,21 @@ class Daemons(WithEtcd):
         self.assertEqual(call(node, "restart").returncode, 0)
         wait_until(lambda: "database space exceeded" in call(node, "rm", "name:any").stderr)
 
-    def test_gets_and_puts_go_on_while_etcd_is_away(self):
+    def test_gets_go_on_and_writes_fail_while_etcd_is_away(self):
         _, (holder, reader) = self.start_cluster()
-        put(holder, "before")
+        for name in "before", "stays":
+            put(holder, name)
         self.etcd.kill(*HOSTS[1:])
         wait_until(lambda: not can_decide(reader))
-        put(holder, "during")
-        for name in "before", "during":
+        for name in "before", "stays":
             self.assertEqual(get(reader, name), name)
-        refused = call(reader, "rm", "name:during")
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn("etcd", refused.stderr)
+        for refused in call(reader, "rm", "name:stays"), call(holder, "put", "--name", "new", "-"):
+            self.assertNotEqual(refused.returncode, 0)
+            self.assertIn("etcd", refused.stderr)
         self.etcd.start(*HOSTS[1:])
         wait_until(lambda: call(reader, "rm", "name:before").returncode == 0)
         self.assertEqual(get(holder, "before", timeout_ms=100), "")
+        put(reader, "new")
 
     def test_a_delete_that_a_paused_node_missed_outlives_the_leader(self):
         directories, (holder, reader) = self.start_cluster()

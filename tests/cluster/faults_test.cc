@@ -47,10 +47,10 @@ TEST(ClusterFaults, a_source_killed_in_the_middle_is_replaced_by_another_holder)
   EXPECT_TRUE(data_of(slow.view()) == data);
 }
 
-TEST(ClusterFaults, the_death_of_the_only_source_is_told_soon_and_by_name) {
-  TestCluster cluster(2);
+TEST(ClusterFaults, the_death_of_a_cache_objects_only_source_is_told_soon_and_by_name) {
+  TestCluster cluster(2, {"--pool", "off"});
   const obj_id id = id_of("a");
-  ASSERT_THAT(put(cluster[1].client, id, pattern(8'000'000, 1)), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(cluster[1].client, id, pattern(8'000'000, 1)), Gives(OBJ_OK));
   const std::string name = "node " + std::to_string(cluster[1].number());
   ClusterNode& reader = cluster.add(kSlowPulls);
   AsyncGet get(reader.client, id);
@@ -64,37 +64,40 @@ TEST(ClusterFaults, the_death_of_the_only_source_is_told_soon_and_by_name) {
 }
 
 TEST(ClusterFaults, a_get_of_many_ends_for_each_object_that_died_with_its_node) {
-  TestCluster cluster(3);
+  TestCluster cluster(3, {"--node-loss-timeout-s", "3"});
   std::vector<obj_id> ids;
-  for (int i = 0; i < 5; i++) {
-    ids.push_back(id_of("lost " + std::to_string(i)));
+  std::vector<int> expected;
+  for (int i = 0; i < 3; i++) {
+    ids.push_back(id_of("cache " + std::to_string(i)));
+    ASSERT_THAT(put_cache(cluster[1].client, ids.back(), "x"), Gives(OBJ_OK));
+    ids.push_back(id_of("kept " + std::to_string(i)));
     ASSERT_THAT(put(cluster[1].client, ids.back(), "x"), Gives(OBJ_OK));
+    expected.insert(expected.end(), {OBJ_EUNAVAILABLE, OBJ_ELOST});
   }
   const auto is_known = [&](const obj_id& id) {
     return !copies_of(cluster[0].client, id).at("copies").empty();
   };
-  ASSERT_TRUE(wait_until([&] { return std::ranges::all_of(ids, is_known); }));
-  ids.push_back(id_of("kept"));
+  ASSERT_TRUE(std::ranges::all_of(ids, is_known));
+  ids.push_back(id_of("elsewhere"));
   ASSERT_THAT(put(cluster[0].client, ids.back(), "y"), Gives(OBJ_OK));
+  expected.push_back(OBJ_OK);
   cluster[1].objd->kill();
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   EXPECT_THAT(obj_get_many(cluster[2].client.get(), ids.data(), ids.size(), OBJ_FOREVER,
                            views.data(), statuses.data()),
               Gives(OBJ_EUNAVAILABLE));
-  std::vector<int> expected(5, OBJ_EUNAVAILABLE);
-  expected.push_back(OBJ_OK);
   EXPECT_EQ(statuses, expected);
 }
 
 // What the reader knows of the source leads to another life of it, which has other bytes there.
 TEST(ClusterFaults, a_source_that_restarts_at_its_address_in_the_middle_brings_no_wrong_byte) {
-  TestCluster cluster(1);
+  TestCluster cluster(1, {"--pool", "off"});
   ClusterNode& source = cluster.add({"--node-id", "77"});
   ClusterNode& reader = cluster.add(kSlowPulls);
   const std::string address = source.cluster().at("address");
   const std::string data = pattern(8'000'000, 1);
-  ASSERT_THAT(put(source.client, id_of("a"), data), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(source.client, id_of("a"), data), Gives(OBJ_OK));
   AsyncGet get_a(reader.client, id_of("a"));
   ASSERT_TRUE(wait_until([&] { return reader.cluster().at("pulled_bytes") > 1'000'000; }));
   source.objd->kill();
@@ -198,8 +201,8 @@ TEST(ClusterFaults, no_wrong_byte_when_memory_is_reused_under_a_puller_that_stan
 
 // A node that only runs a directory.
 std::unique_ptr<ObjdProcess> start_directory(const std::string& address = "127.0.0.1:0") {
-  return std::make_unique<ObjdProcess>(
-      with_test_transport({"--listen", "127.0.0.1:0", "--directory-listen", address}));
+  return std::make_unique<ObjdProcess>(with_test_transport(
+      {"--listen", "127.0.0.1:0", "--directory-listen", address, "--node-loss-timeout-s", "3"}));
 }
 
 TEST(ClusterFaults, a_directory_that_dies_and_returns_learns_everything_again) {
@@ -217,9 +220,12 @@ TEST(ClusterFaults, a_directory_that_dies_and_returns_learns_everything_again) {
   to_directory.reset();
   directory->kill();
   ASSERT_TRUE(wait_until([&] { return !one.is_connected() && !two.is_connected(); }));
-  // Local life goes on.
-  ASSERT_THAT(put(one.client, id_of("meanwhile"), data), Gives(OBJ_OK));
+  // Local gets go on, and a put waits.
   obj_view view{};
+  EXPECT_THAT(get(one.client, id_of("before"), view), Gives(OBJ_OK));
+  const std::jthread writer([&] {
+    EXPECT_THAT(put(one.client, id_of("meanwhile"), data, {}, kPatienceMs), Gives(OBJ_OK));
+  });
   EXPECT_THAT(get(two.client, id_of("before"), view, 200), Gives(OBJ_ETIMEOUT));
   AsyncGet waiting(two.client, id_of("meanwhile"));
   directory = start_directory(address);
@@ -234,8 +240,8 @@ TEST(ClusterFaults, a_frozen_directory_stops_nobody_who_has_what_he_needs) {
   const std::string address = status_of(to_directory).at("cluster").at("directory");
   ClusterNode one({"--listen", "127.0.0.1:0", "--directory", address});
   ASSERT_TRUE(wait_until([&] { return one.is_connected(); }));
-  ::kill(directory->pid(), SIGSTOP);
   ASSERT_THAT(put(one.client, id_of("a"), "x"), Gives(OBJ_OK));
+  ::kill(directory->pid(), SIGSTOP);
   obj_view view{};
   EXPECT_THAT(get(one.client, id_of("a"), view, 0), Gives(OBJ_OK));
   EXPECT_TRUE(wait_until([&] { return !one.is_connected(); }));
@@ -337,12 +343,11 @@ TEST(ClusterFaults, garbage_on_every_port_harms_nobody) {
   EXPECT_TRUE(data_of(view) == data);
 }
 
-TEST(ClusterFaults, a_node_that_restarts_is_a_new_one_and_its_old_copies_are_gone) {
-  TestCluster cluster(1);
+TEST(ClusterFaults, a_node_that_restarts_is_a_new_one_and_its_old_copies_are_lost) {
+  TestCluster cluster(1, {"--node-loss-timeout-s", "2"});
   ClusterNode& two = cluster.add({"--node-id", "77"});
   ASSERT_THAT(put(two.client, id_of("a"), "x"), Gives(OBJ_OK));
-  ASSERT_TRUE(wait_until(
-      [&] { return copies_of(cluster[0].client, id_of("a")).value("copies_known", 0) == 1; }));
+  ASSERT_EQ(copies_of(cluster[0].client, id_of("a")).value("copies_known", 0), 1);
   two.client.reset();
   two.objd->kill();
   two.objd->restart();
@@ -351,7 +356,7 @@ TEST(ClusterFaults, a_node_that_restarts_is_a_new_one_and_its_old_copies_are_gon
   EXPECT_TRUE(wait_until(
       [&] { return copies_of(cluster[0].client, id_of("a")).value("copies_known", 1) == 0; }));
   obj_view view{};
-  EXPECT_THAT(get(cluster[0].client, id_of("a"), view, kSureMs), Gives(OBJ_ENOTFOUND));
+  EXPECT_THAT(get(cluster[0].client, id_of("a"), view, kPatienceMs), Gives(OBJ_ELOST));
 }
 
 TEST(ClusterFaults, a_thousand_gets_of_one_object_are_one_transfer) {

@@ -52,8 +52,7 @@ ClusterNode& add_host(TestCluster& cluster) {
 }
 
 class PooledMemory : public testing::TestWithParam<uint32_t> {};
-INSTANTIATE_TEST_SUITE_P(Retentions, PooledMemory,
-                         testing::Values(0U, OBJ_PUT_KEEP, OBJ_PUT_CACHE));
+INSTANTIATE_TEST_SUITE_P(Retentions, PooledMemory, testing::Values(0U, OBJ_PUT_CACHE));
 
 TEST_P(PooledMemory, holds_three_times_the_writers_arena_and_outlives_the_stop_of_a_host) {
   TestCluster cluster(1, {"--object-store-memory", "8M"});
@@ -75,8 +74,7 @@ TEST(PoolOff, a_full_node_refuses_a_kept_put_beside_an_empty_one) {
   TestCluster cluster(1, {"--object-store-memory", "8M"});
   const ClusterNode& writer = cluster.add({"--pool", "off"});
   uint32_t stored = 0;
-  while (stored < kObjects && put_part(writer.client, stored, OBJ_PUT_KEEP, 500) == OBJ_OK)
-    stored++;
+  while (stored < kObjects && put_part(writer.client, stored, 0, 500) == OBJ_OK) stored++;
   EXPECT_EQ(stored, 8U);
   EXPECT_EQ(pool_count(cluster[0], "taken_objects"), 0U);
 }

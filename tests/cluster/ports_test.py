@@ -82,7 +82,7 @@ def check_reads(*daemons):
         with objd.connect(holder.socket) as there, objd.connect(reader.socket) as here:
             for size in 100, MIB:
                 key = os.urandom(8).hex()
-                there.put(key, content(key, size), keep=False)
+                there.put(key, content(key, size), cache=True)
                 assert here.get(key, DEADLINE) == content(key, size)
 
 

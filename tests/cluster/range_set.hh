@@ -18,7 +18,7 @@ class RangeSet {
   explicit RangeSet(const Client& reader) : reader_(reader) {}
 
   static void write(const ClusterNode& holder, const std::string& name, const std::string& data,
-                    uint32_t flags = OBJ_PUT_VISIBLE) {
+                    uint32_t flags = 0) {
     obj_put_options options = OBJ_PUT_OPTIONS_INIT;
     options.flags = flags;
     const obj_id id = id_of(name);
@@ -27,10 +27,10 @@ class RangeSet {
                 Gives(OBJ_OK));
   }
   // Puts the object, and adds `parts` equal ranges that cover it.
-  void add(const ClusterNode& holder, const std::string& name, size_t size_bytes,
-           size_t parts = 1) {
+  void add(const ClusterNode& holder, const std::string& name, size_t size_bytes, size_t parts = 1,
+           uint32_t flags = 0) {
     const std::string& data = texts_.emplace_back(pattern(size_bytes, ranges.size()));
-    write(holder, name, data);
+    write(holder, name, data, flags);
     std::string& into = texts_.emplace_back(size_bytes, '?');
     for (size_t at = 0, step = size_bytes / parts; at < size_bytes; at += step) {
       ranges.push_back({id_of(name), at, step, &into[at], 0, 0, 0});

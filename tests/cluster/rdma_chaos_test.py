@@ -129,7 +129,7 @@ class RdmaRun(chaos_run.Run):
         """None if both a client's direct reads and its daemon's pull go over verbs."""
         name, data = f"path{next(Client.numbers)}", NOISE[:50_000]
         try:
-            holder.connected().put(name, data, visible=True, ttl=5)
+            holder.connected().put(name, data, ttl=5)
             before = self.site.received_bytes(reader.node)
             for read in [reader.connected().read] * 4 + [reader.connected().get]:
                 assert read(name, 5) == data
@@ -169,14 +169,7 @@ class RdmaRun(chaos_run.Run):
         goal = self.checked.total() + 20
         wait_until(lambda: self.checked.total() >= goal, 3 * PATIENCE_S)
 
-    def delete_rivals(self, calls):
-        """A node allows no direct reads while it stores a put that another node's put hides."""
-        for name in {call.name for call in calls if call.kind == "put"}:
-            self.auditors[0].audit(name)
-            self.auditors[1].delete(name)
-
     def round(self, kind, workers):
-        earlier_calls = len(self.history.calls)
         self.stop.clear()
         threads = [threading.Thread(target=self.work, args=each, daemon=True) for each in workers]
         for thread in threads:
@@ -190,7 +183,6 @@ class RdmaRun(chaos_run.Run):
         if any(thread.is_alive() for thread in threads):
             self.found.append(Violation(SERVICE, None, "a call has no answer"))
         elif self.recover():
-            self.delete_rivals(self.history.calls[earlier_calls:])
             self.check_paths()
 
     def any_small(self, client, dice):
@@ -199,7 +191,6 @@ class RdmaRun(chaos_run.Run):
 
     def run_faults(self, kinds):
         self.recover()
-        self.auditors[0].connected().delete_prefix("planted")  # they include rivals
         self.check_paths()
         idle = self.idle_resources()
         for name, auditor in zip(LARGE, itertools.cycle(self.auditors)):

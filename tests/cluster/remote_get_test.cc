@@ -39,16 +39,16 @@ TEST(RemoteGet, brings_objects_of_every_size_byte_for_byte) {
 // Were it evicted meanwhile, nobody else would have it.
 TEST(RemoteGet, an_owner_short_of_memory_spares_what_is_being_read) {
   constexpr size_t kMiB = 1 << 20;
-  TestCluster cluster(1);
+  TestCluster cluster(1, {"--pool", "off"});
   const ClusterNode& owner = cluster[0];
   const ClusterNode& reader = cluster.add({"--pull-bandwidth", "2M"});
   const std::string data = pattern(6 * kMiB, 1);
   const obj_id id = id_of("read");
-  ASSERT_THAT(put(owner.client, id, data), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(owner.client, id, data), Gives(OBJ_OK));
   uint32_t fillers = 0;
   const auto push_out = [&] {
     const obj_id filler = id_of("filler " + std::to_string(fillers++));
-    ASSERT_THAT(put(owner.client, filler, std::string(kMiB, 'f')), Gives(OBJ_OK));
+    ASSERT_THAT(put_cache(owner.client, filler, std::string(kMiB, 'f')), Gives(OBJ_OK));
   };
   while (fillers < 9) push_out();
   obj_view view{};

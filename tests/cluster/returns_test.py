@@ -27,7 +27,7 @@ def number_of(node):
 
 def store(node, *names):
     for name in names:
-        node.run("put", "--keep", "--name", name, "-", data=b"data")
+        node.run("put", "--name", name, "-", data=b"data")
         node.run("spill", f"name:{name}")
 
 
@@ -54,7 +54,7 @@ class Members(ClusterCase):
 
     def join(self, node, address="127.0.0.1:0"):
         number = number_of(node.start("--listen", address))
-        node.run("put", "--exclusive", "--name", "joined", "-", data=b"data")
+        node.run("put", "--name", "joined", "-", data=b"data")
         node.run("rm", "name:joined")
         return number
 
@@ -88,7 +88,7 @@ class Members(ClusterCase):
                 node = self.member(disks)
                 number = self.join(node)
                 if has_object:
-                    node.run("put", "--keep", "--name", number, "-", data=b"data")
+                    node.run("put", "--name", number, "-", data=b"data")
                 if is_drained:
                     node.run("drain")
                 stop(node)

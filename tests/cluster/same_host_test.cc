@@ -143,7 +143,7 @@ TEST(SameHost, objects_that_are_evicted_while_they_are_read_are_whole_or_not_the
   const auto id = [](uint32_t i) { return id_of("churn " + std::to_string(i)); };
   uint32_t whole = 0;
   for (uint32_t i = 0; i < kObjects; i++) {
-    ASSERT_THAT(put(cluster[0].client, id(i), pattern(kBytes, i)), Gives(OBJ_OK));
+    ASSERT_THAT(put_cache(cluster[0].client, id(i), pattern(kBytes, i)), Gives(OBJ_OK));
     // One that is just being evicted, and one that is new.
     for (const uint32_t wanted : {i > 12 ? i - 12 : 0, i}) {
       obj_view view{};

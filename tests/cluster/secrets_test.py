@@ -55,7 +55,7 @@ def test_neighbours_share_memory_halfway_through_the_swap(cluster, files):
                       for secrets in (("old", "new"), ("new", "old")))
 
     def reads_from_memory():
-        holder.store.put(name := os.urandom(8).hex(), content(name), keep=False)
+        holder.store.put(name := os.urandom(8).hex(), content(name), cache=True)
         assert reader.store.get(name, DEADLINE) == content(name)
         return reader.cluster()["same_host"]["read_bytes"] > 0
     wait_until(reads_from_memory)

@@ -53,8 +53,8 @@ def put_lasting(site):
 def churn_cache(site, number):
     writer, reader = two_stores(site, number)
     pages = values(f"cache/{number}", 32)
-    with site.call("visible put", LEADER):
-        writer.put_many(pages, cache=True, visible=True)
+    with site.call("cache put", LEADER):
+        writer.put_many(pages, cache=True)
     for name in list(pages)[:4]:
         read(site, reader, name)
     earlier = [f"cache/{max(0, number - random.randrange(600))}/{index}" for index in range(8)]
@@ -74,7 +74,7 @@ class KeptObjects:
     def __call__(self, site, number):
         writer, reader = two_stores(site, number)
         name, options = f"kept/{number}", KEPT_OPTIONS[number % 4]
-        with site.call("kept put", *((LEADER, DEATH) if "replicas" in options else ())):
+        with site.call("kept put", LEADER, *((DEATH,) if "replicas" in options else ())):
             writer.put(name, value(name), **options)
         self.names.append(name)
         while len(self.names) > KEPT_ROUNDS:
@@ -100,8 +100,8 @@ def replace_registers(site, number):
 def delete_batches(site, number):
     writer, reader = two_stores(site, number)
     names = list(batch := values(f"batch/{number}", 100))
-    with site.call("visible put", LEADER):
-        writer.put_many(batch, visible=True, ttl=LEFTOVER_S)
+    with site.call("batch of puts", LEADER):
+        writer.put_many(batch, ttl=LEFTOVER_S)
     with site.call("multi-get"):
         for name, data in zip(names, reader.get_many(names[:10], CALL_S)):
             expect(name, data)
@@ -115,7 +115,7 @@ def let_expire(site, number):
     writer, reader = two_stores(site, number)
     batch, ttl_s = values(f"brief/{number}", 50), (2, 10, 60)[number % 3]
     replicas = 2 if number % 5 == 2 and ttl_s == 60 else 1
-    with site.call("put with a TTL", *((LEADER, DEATH) if replicas > 1 else ())):
+    with site.call("put with a TTL", LEADER, *((DEATH,) if replicas > 1 else ())):
         writer.put_many(batch, ttl=ttl_s, replicas=replicas)
     for name in list(batch)[:5] if ttl_s == 60 else ():
         read(site, reader, name)
@@ -131,8 +131,8 @@ def run_job(site, number):
             scope = writer.scope(f"job-{number}", grace=1)
             reader.scope(scope.name)
         batch = values(f"job/{number}", 8)
-        with site.call("exclusive put", LEADER, DEATH):
-            scope.put_many(batch, exclusive=True)
+        with site.call("put into a scope", LEADER):
+            scope.put_many(batch)
         room = reader.allocate(SIZES["job"])
         for name in 3 * list(batch):
             with site.call("range read"):
@@ -181,8 +181,8 @@ def visit(site, number):
     """A new node fills its memory and exchanges objects. Then it stops, drains or dies."""
     with site.visitor(100 + number) as node:
         names = list(pages := values(f"visitor/{number}", 2000))
-        with site.call("visible put", LEADER):
-            node.store.put_many(pages, cache=True, visible=True)
+        with site.call("cache put", LEADER):
+            node.store.put_many(pages, cache=True)
         for index, name in enumerate(LASTING):
             read(site, node.store, name)
             read(site, site.stores[index % 3], names[index])
@@ -194,7 +194,7 @@ def visit(site, number):
         if heirlooms:
             with site.call("delete", LEADER):
                 node.store.delete_many(names[100:])
-            with site.call("kept put"):
+            with site.call("kept put", LEADER):
                 node.store.put_many(heirlooms, ttl=LEFTOVER_S)
             with site.call("drain", LEADER):
                 node.store.drain(3 * CALL_S)

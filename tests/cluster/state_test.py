@@ -56,7 +56,7 @@ class Reboots(StateCase):
         directory = self.cluster.prepare(installed=OBJDIR, listen=address).start()
         holder, other = self.cluster.add(has_storage=True), self.cluster.add()
         for name in "deleted", "kept":
-            holder.run("put", "--durable", "--visible", "--name", name, "-", data=b"data")
+            holder.run("put", "--durable", "--name", name, "-", data=b"data")
         holder.stop()
         other.run("rm", "name:deleted")
         directory.kill()
@@ -90,7 +90,7 @@ class Reboots(StateCase):
     def test_puts_and_gets_work_while_a_node_of_the_last_run_is_missing(self):
         self.cluster.reserve_directories()
         first, second = self.cluster.add(), self.cluster.add()
-        second.run("put", "--visible", "--name", "shell", "-", data=b"old")
+        second.run("put", "--name", "shell", "-", data=b"old")
         reboot(second)
         reboot(first)
         first.start().put("shell", 5)

@@ -4,7 +4,6 @@ import contextlib
 import itertools
 import os
 import random
-import subprocess
 import tempfile
 import threading
 
@@ -97,7 +96,7 @@ def test_a_leader_outlasts_the_nodes_that_stop_with_it(site, leader):
              else site.node("--pool", "off", "--stop-timeout-s", "4"))
     goes, stays = site.node(), site.node("--pull-bandwidth", "2M")
     reader, writer = site.connect(stays), site.connect(goes)
-    writer.put_many({f"result/{number}": bytes(MIB) for number in range(16)}, visible=True)
+    writer.put_many({f"result/{number}": bytes(MIB) for number in range(16)})
     goes.process.terminate()
     wait_until(lambda: status(reader)["cluster"]["pool"]["guest_objects"] > 0)
     assert (first.stop(), goes.process.wait(DEADLINE)) == (0, 0)
@@ -108,7 +107,7 @@ def test_a_whole_cluster_stops_before_its_timeout_and_names_all_losses(site):
     nodes = [site.node("--stop-timeout-s", "600") for _ in range(3)]
     keys = [f"result/{number}" for number in range(6000)]
     for number, node in enumerate(nodes):
-        site.connect(node).put_many(dict.fromkeys(keys[number::3], b""), visible=True)
+        site.connect(node).put_many(dict.fromkeys(keys[number::3], b""))
     for node in reversed(nodes):
         node.process.terminate()
     for node in nodes:
@@ -128,21 +127,6 @@ def test_a_drain_outlasts_a_crash_but_not_a_stop(site):
     node.stop()
     node.start()
     site.connect(node).put("late", 1)
-
-
-def test_doctor_and_a_metric_show_a_name_with_two_puts(site):
-    first, second = site.connect(site.node()), site.connect(site.node())
-    first.put("model", "old", visible=True)
-    with pytest.raises(objd.ExistsError):
-        second.put("model", "new", visible=True)
-    second.put("model", "new")
-    metric = b"\nobjd_cluster_replicas_names_with_two_puts "
-    wait_until(lambda: metric + b"1" in objctl(first, "metrics"))
-    doctor = subprocess.run(["objctl", "--socket", first.socket, "--json", "doctor"],
-                            capture_output=True, timeout=DEADLINE)
-    assert b"different puts of 1 name, such as model" in doctor.stdout
-    first.put("model", "newest", replace=True)
-    wait_until(lambda: metric + b"0" in objctl(first, "metrics"))
 
 
 def guest_file(node):

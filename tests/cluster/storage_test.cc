@@ -107,8 +107,7 @@ TEST(SpilledElsewhere, what_was_replaced_while_its_node_was_dead_is_not_seen_whe
     const obj_id id = numbered(number);
     ASSERT_THAT(put(owner.client, id, "old"), Gives(OBJ_OK));
     ASSERT_THAT(obj_spill(owner.client.get(), &id), Gives(OBJ_OK));
-    const auto is_known = [&] { return !copies_of(cluster[0].client, id).at("copies").empty(); };
-    ASSERT_TRUE(wait_until(is_known));
+    ASSERT_FALSE(copies_of(cluster[0].client, id).at("copies").empty());
     owner.objd->kill();
     ASSERT_THAT(obj_delete(cluster[0].client.get(), &id), Gives(OBJ_OK));
     ASSERT_THAT(put(cluster[0].client, id, "new"), Gives(OBJ_OK));
@@ -160,7 +159,7 @@ TEST_F(SharedStorage, what_a_killed_node_wrote_is_read_by_another_one) {
   const obj_id lost = numbered(3);
   ASSERT_THAT(put(loner.client, lost, pattern(kMiB, 3)), Gives(OBJ_OK));
   ASSERT_THAT(obj_spill(loner.client.get(), &lost), Gives(OBJ_OK));
-  EXPECT_TRUE(wait_until([&] { return !copies_of(reader.client, lost).at("copies").empty(); }));
+  EXPECT_FALSE(copies_of(reader.client, lost).at("copies").empty());
 
   writer.objd->kill();
   loner.objd->kill();

@@ -51,7 +51,7 @@ class Workload:
         self.cache = self.cache_on(READER)
         self.threads = concurrent.futures.ThreadPoolExecutor(len(BLOCKS))
         self.store.lookup(["answered when the directory has settled"], LONG_S)
-        self.other.put("healthy", BLOCK[:PAGE], visible=True, timeout=LONG_S)
+        self.other.put("healthy", BLOCK[:PAGE], timeout=LONG_S)
         with self.cache_on(HEALTHY) as cache:
             assert all(cache.write(["healthy"], [BLOCK[:PAGE]]).result())
 
@@ -68,7 +68,7 @@ class Workload:
     def fill_troubled(self):
         with wait_until(lambda: self.connect(TROUBLED)) as store, self.cache_on(TROUBLED) as cache:
             for name in BLOCKS:
-                store.put(name, BLOCK, keep=True, visible=True, timeout=LONG_S)
+                store.put(name, BLOCK, timeout=LONG_S)
             assert all(cache.write(PAGES, [BLOCK[:PAGE]] * len(PAGES)).result())
         wait_until(lambda: all(self.cache.exists(PAGES).result()))
 
@@ -156,7 +156,7 @@ def test_slow_transfers(site, load):
     site.heal()
     with wait_until(lambda: load.connect(TROUBLED)) as store:
         for name in ("in memory", "stored"):
-            store.put(name, BLOCK, visible=True, timeout=LONG_S)
+            store.put(name, BLOCK, timeout=LONG_S)
         subprocess.run(["objctl", "--socket", site.socket(TROUBLED), "spill", "name:stored"],
                        check=True)
         for number in range(70):

@@ -318,7 +318,7 @@ class Installed(unittest.TestCase):
 
     def fill_cache(self, disk):
         self.run_client(disk, "for n in $(seq 8); do "
-                              "seq $n 200000 | objctl put --cache --visible --name page$n -; done")
+                              "seq $n 200000 | objctl put --cache --name page$n -; done")
 
     def assert_has_cache(self, disk):
         self.run_client(disk, "for n in $(seq 8); do [ \"$(objctl get name:page$n - | cksum)\" = "
@@ -419,9 +419,9 @@ class OneDirectory(Installed):
         nodes = {host: self.start_node(host, disk) for host, disk in disks.items()}
         # They exceed the arena, so some are only on the volume, and the last are only in memory.
         self.run_client("one", "for n in $(seq 20); do "
-                               "seq $n 200000 | objctl put --keep --visible --name kept$n -; "
+                               "seq $n 200000 | objctl put --name kept$n -; "
                                "[ $n != 16 ] || objctl spill --all; done")
-        self.assertTrue(nodes[1].run("objctl", "ls", "--quiet", "--state", "spilled"))
+        self.assertTrue(nodes[1].run("objctl", "ls", "--local", "--quiet", "--state", "spilled"))
 
         output_of("helm", "upgrade", "objd", "deploy/chart", "--reuse-values",
                   "--set", "node.stopTimeoutSeconds=30")

@@ -72,7 +72,7 @@ warnings_have_their_priority() {
 }
 
 users_cannot_delete_each_others_objects() {
-  inside 'echo data | runuser -u alice -- objctl put - --name a --keep
+  inside 'echo data | runuser -u alice -- objctl put - --name a
     runuser -u bob -- objctl rm name:a 2>&1 | grep "may not delete"' &&
     eventually 'journalctl -u objd -p warning | grep "command_refused user=$(id -u bob)"'
 }

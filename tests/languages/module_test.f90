@@ -150,7 +150,7 @@ contains
     call obj_create(store, 'field', [2, 5], field, draft)
     call obj_abort(draft)
     call obj_create(store, 'field', [2, 5], field, draft, &
-                    obj_put_options(flags=OBJ_PUT_KEEP, ttl_ms=600000, scope='other'))
+                    obj_put_options(ttl_ms=600000, scope='other'))
     field = 7
     call expect(.not. obj_contains(store, 'field'), 'a draft is hidden')
     call obj_seal(draft)

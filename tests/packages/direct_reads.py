@@ -38,7 +38,7 @@ def mapped(name):
 
 with (objd.start(**NODE) as holder,
       objd.start(**NODE, directory=cluster(holder)["directory"]) as reader):
-    holder.put("there", VALUE, visible=True)
+    holder.put("there", VALUE)
     assert not mapped("libobj-verbs") and not mapped("libibverbs")
     repeat_until_direct(reader, lambda: [reader.read("there", 60) for _ in range(20)], [VALUE] * 20)
     [plugin] = mapped("libobj-verbs")

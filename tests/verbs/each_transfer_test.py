@@ -15,6 +15,7 @@ import unittest
 
 import objd
 from objd._core import read_report
+from support.places import is_here
 
 KIB, MIB = 1 << 10, 1 << 20
 PATIENCE_S = 120
@@ -45,7 +46,7 @@ class EachTransfer(unittest.TestCase):
 
     def put(self, name, size, **options):
         data = random.randbytes(size)
-        self.holder.put(name, data, visible=True, timeout=PATIENCE_S, **options)
+        self.holder.put(name, data, timeout=PATIENCE_S, **options)
         self.addCleanup(self.holder.delete, name)
         return data
 
@@ -124,7 +125,7 @@ class EachTransfer(unittest.TestCase):
         self.addCleanup(self.giver.delete_prefix, "pooled/")
         for name, data in values.items():
             self.giver.put(name, data, timeout=PATIENCE_S)
-        moved = [name for name in values if name not in self.giver]
+        moved = [name for name in values if not is_here(self.giver, name)]
         self.expect_over_verbs(max(len(moved), 1) * MIB)
         self.assertTrue(self.reader.get(moved[0], PATIENCE_S) == values[moved[0]])
 

@@ -114,7 +114,7 @@ class OnMockCards(AnyCards):
         with two_nodes() as (holder, reader):
             def reads_of_gets():
                 values = {f"small{next(numbers)}": os.urandom(4096) for _ in range(20)}
-                holder.put_many(values, visible=True)
+                holder.put_many(values)
                 before = status(reader)["cluster"]["traffic"]
                 reads = mock_cards.count("reads", status(reader)["pid"])
                 for key, value in values.items():
