@@ -48,7 +48,7 @@ struct ListQuery {
   ListSelection selection = ListSelection::kAll;
   // Not empty: the names that have it behind the prefix are listed as their common prefixes.
   std::string delimiter{};
-  bool with_missing = false;  // also the names that are missing or lost
+  bool with_missing = false;  // also the names whose last holder is silent
 
   static auto fields(auto& m) {
     return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter, m.with_missing);

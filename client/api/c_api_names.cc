@@ -51,10 +51,9 @@ void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
   entry.info.data_bytes = object.data_bytes;
   entry.info.metadata_bytes = object.metadata_bytes;
   entry.info.generation = object.generation;
-  entry.flags = (attributes.is_kept() ? OBJ_PUT_KEEP : 0) |
-                (attributes.is_cache() ? OBJ_PUT_CACHE : 0) |
-                (attributes->is_exclusive ? OBJ_PUT_EXCLUSIVE : 0) |
+  entry.flags = (attributes.is_cache() ? OBJ_PUT_CACHE : OBJ_PUT_KEEP) |
                 (attributes.is_durable() ? OBJ_PUT_DURABLE : 0);
+  if (object.state == ListedState::kPrefix) entry.flags = 0;
   entry.replicas = attributes->replicas;
   entry.copies = object.copies;
   entry.last_node = object.last_node;
@@ -161,6 +160,19 @@ Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint6
               "administrator may delete them");
 }
 
+// Without a cursor the caller cannot ask for the gaps, so they fail the call. What a crash has
+// taken needs no delete.
+Status delete_all_pages(Client& client, const char* prefix, uint64_t& deleted) {
+  obj_cursor cursor = {};
+  while (cursor.done == 0) {
+    const Status status = delete_page(client, prefix, cursor, deleted);
+    if (status != OBJ_OK) return status;
+  }
+  const uint32_t gaps = obj_list_gaps(&cursor) & ~OBJ_GAP_CRASH;
+  if (gaps == 0) return OBJ_OK;
+  return fail(OBJ_EUNAVAILABLE, "objects may stay: %s", obj_gap_text(gaps));
+}
+
 // `Entry` is obj_entry or obj_item.
 template <class Entry>
 Status describe_entry(Client& client, const obj_id& id, uint32_t flags, Entry& entry) {
@@ -170,7 +182,12 @@ Status describe_entry(Client& client, const obj_id& id, uint32_t flags, Entry& e
     return fail(OBJ_ENOTFOUND, "object %s is %s", hex_text(id_of(id)).data(),
                 flags == OBJ_CLUSTER ? "on no node" : "not on this node");
   }
-  fill_entry(page->objects.front(), page->now, entry);
+  const ListedObject& object = page->objects.front();
+  if (object.state == ListedState::kLost) {
+    return fail(OBJ_ELOST, "object %s was lost with node %u: put it again, or delete it",
+                hex_text(id_of(id)).data(), object.last_node);
+  }
+  fill_entry(object, page->now, entry);
   return OBJ_OK;
 }
 
@@ -266,10 +283,7 @@ int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, ob
       return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
     }
     if (cursor != nullptr) return delete_page(session, prefix, *cursor, *deleted);
-    obj_cursor own = {};
-    Status status = OBJ_OK;
-    while (status == OBJ_OK && own.done == 0) status = delete_page(session, prefix, own, *deleted);
-    return status;
+    return delete_all_pages(session, prefix, *deleted);
   });
 }
 
@@ -293,8 +307,7 @@ const char* obj_gap_text(uint32_t gaps) {
     return "the directory cannot tell what is missing, since it does not lead or a silent node had "
            "too many objects: try again, or ask `objctl doctor`";
   }
-  if ((gaps & OBJ_GAP_UNFLUSHED) != 0)
-    return "a slow node may have new puts here: try again, or make them visible puts";
+  if ((gaps & OBJ_GAP_UNFLUSHED) != 0) return "a slow node may have new puts here: try again";
   return "nothing is missing";
 }
 

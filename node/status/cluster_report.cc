@@ -124,8 +124,6 @@ Json replicas_json(const Replication& replication) {
   const bool is_unknown = summary.is_partial && summary.under_replicated == 0;
   return {{"under_replicated_objects", is_unknown ? Json() : Json(summary.under_replicated)},
           {"repairs", summary.repairs},
-          {"names_with_two_puts", summary.ids_with_two_puts},
-          {"two_puts_examples", summary.two_puts_examples},
           {"taken_for_puts", counters.for_puts},
           {"taken_for_repairs", counters.for_repairs},
           {"taken_for_drains", counters.for_drains},

@@ -113,6 +113,10 @@ void look_up_in_cluster(ClusterParts& cluster, const ObjectId& id, uint64_t now_
     if (located && may_return(located->status)) {
       return done({.error = explain_absence(located->status, located->last_holder)});
     }
+    if (located && located->last_holder != directory::kNoNode) {
+      return done(page_of_one(
+          ListedObject{.id = id, .state = ListedState::kLost, .last_node = located->last_holder}));
+    }
     if (located || located.error().code == ErrorCode::kNotFound) return done(page_of_one({}));
     done({.error = "the directory did not answer: " + log::Field("", located.error()).value});
   };

@@ -19,6 +19,24 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+// The names of a few withheld objects. The id stands for an object that has no name.
+Json withheld_examples(const StatusSources& sources) {
+  constexpr size_t kExamplesMax = 3;
+  Json names = Json::array();
+  const auto add = [&](const auto& put) {
+    if (names.size() == kExamplesMax) return false;
+    const std::string& name = put.attributes->name;
+    names.push_back(name.empty() ? to_hex(put.id) : name);
+    return true;
+  };
+  for (const Placement& each : sources.store.withheld().list(kExamplesMax)) add(each);
+  if (sources.storage == nullptr) return names;
+  const SpilledObjects& records = sources.storage->storage().withheld();
+  if (records.totals().objects > 0)
+    records.walk(0, [&](const SpilledObject& each) { return add(each.copy); });
+  return names;
+}
+
 Json json_of(const Holding& holding) {
   return {{"objects", holding.objects}, {"bytes", holding.bytes}};
 }
@@ -281,6 +299,7 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
     report["cluster"] =
         Json::parse(cluster_summary(*sources.cluster, sources.sessions.direct_reads(), now_ns));
     report["cluster"]["outdated_secrets"] = sources.outdated_secrets;
+    report["cluster"]["withheld_examples"] = withheld_examples(sources);
   } else if (const Version since = sources.service.parts().lone_gap.since()) {
     report["gap_since"] = since;
   }
