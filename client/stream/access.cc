@@ -93,7 +93,7 @@ int Access::join(const std::string& scope) {
 
 obj_put_options Access::options(const std::string& name, const std::string& scope, uint32_t flags) {
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = OBJ_PUT_KEEP | flags;
+  options.flags = flags;
   options.name = name.c_str();
   options.scope = scope.c_str();
   return options;
@@ -140,7 +140,7 @@ size_t Access::count_to_last(std::span<const obj_id> ids) const {
   std::vector<obj_presence> found(ids.size());
   (void)obj_lookup_with(client_, ids.data(), ids.size(), Deadline::kSliceMs, OBJ_LOOKUP_MISS_FAST,
                         found.data(), nullptr);
-  while (!found.empty() && found.back().place <= OBJ_PLACE_CREATING) found.pop_back();
+  while (!found.empty() && found.back().status != OBJ_OK) found.pop_back();
   return found.size();
 }
 

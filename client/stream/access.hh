@@ -96,8 +96,9 @@ class Access {
   // The scope ends as soon as its last member has left.
   [[nodiscard]] int join(const std::string& scope);
 
-  // Options for a kept put, which borrow both texts.
-  static obj_put_options options(const std::string& name, const std::string& scope, uint32_t flags);
+  // Options for a put, which borrow both texts.
+  static obj_put_options options(const std::string& name, const std::string& scope,
+                                 uint32_t flags = 0);
   template <class Record>
   [[nodiscard]] int put(const obj_put_options& options, const Record& record,
                         int32_t timeout_ms) const {

@@ -92,7 +92,13 @@ int with_piece(obj_stream& stream, Writer& writer, const Deadline& deadline, New
     }
   };
   piece.meanwhile = &make_room;
-  return with_options(stream.client, piece, nullptr, &options, call);
+  // A put ends after kRoomMs, but the wait for a leader may take all of the call's time.
+  while (true) {
+    const uint64_t cut_ns = deadline_after_ms(monotonic_ns(), kRoomMs);
+    const int status = with_options(stream.client, piece, nullptr, &options, call);
+    if (status != OBJ_EUNAVAILABLE || monotonic_ns() < cut_ns) return status;
+    if (const int ended = deadline.check()) return ended == OBJ_ECANCELLED ? ended : status;
+  }
 }
 
 template <class Side>

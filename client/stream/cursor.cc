@@ -91,8 +91,7 @@ int Cursor::settle(const Deadline& deadline) {
   if (is_dropped_ || !has_joined() || !is_gone(deadline)) return OBJ_ETIMEOUT;
   if (awaits_successor()) return read_seat(run_.after(seat_.token), deadline.left_ms(kLookMs));
   const std::string name = run_.after(seat_.token);
-  const int status = access_.put(Access::options(name, run_.scope(), OBJ_PUT_EXCLUSIVE), Seat{},
-                                 Deadline::kQueryMs);
+  const int status = access_.put(Access::options(name, run_.scope()), Seat{}, Deadline::kQueryMs);
   if (status == OBJ_EEXISTS) return read_seat(name, Deadline::kQueryMs);
   if (status != OBJ_OK) return OBJ_ETIMEOUT;  // a later slice tries again
   is_dropped_ = true;

@@ -41,7 +41,7 @@ int Pieces::await(const Deadline& deadline) {
       uint64_t version = 0;
       const int status =
           obj_get_newer(client_, &id, 0, deadline.left_ms(Deadline::kSliceMs), nullptr, &version);
-      if (status == OBJ_ELOST) return report_missing(OBJ_ELOST, "the piece was lost with its node");
+      if (status == OBJ_ELOST) return report_lost();
       if (status != OBJ_OK) return status;
     }
     const size_t before = missing_.size();
@@ -80,7 +80,11 @@ int Pieces::look_up(const Deadline& deadline) {
                           found.data());
   std::vector<uint32_t> rest;
   for (size_t i = 0; i < ids.size(); i++) {
-    bool exists = found[i].place > OBJ_PLACE_CREATING;
+    if (found[i].status == OBJ_ELOST) {
+      std::swap(missing_[i], missing_.back());
+      return report_lost();
+    }
+    bool exists = found[i].status == OBJ_OK;
     sizes_[missing_[i]] = found[i].data_bytes + found[i].metadata_bytes;
     if (exists && found[i].data_bytes == 0 && found[i].metadata_bytes == sizeof(Mark)) {
       if (status == OBJ_OK) status = fetch(missing_[i], deadline.left_ms(Deadline::kQueryMs));
@@ -108,12 +112,16 @@ bool Pieces::is_one_absent(const Deadline& deadline) const {
   const obj_id id = id_of(missing_.back());
   obj_presence found{};
   (void)obj_lookup(client_, &id, 1, deadline.left_ms(Deadline::kQueryMs), &found);
-  return found.status == OBJ_ENOTFOUND;
+  return found.status == OBJ_ENOTFOUND || found.status == OBJ_ELOST;
 }
 
 int Pieces::report_missing(Status status, const std::string& why) const {
   return fail(status, "step %" PRIu64 " lacks the piece of rank %u: %s", step_, missing_.back(),
               why.c_str());
+}
+
+int Pieces::report_lost() const {
+  return report_missing(OBJ_ELOST, "the piece was lost with its node");
 }
 
 // ---- fetching ahead -----------------------------------------------------------------------------

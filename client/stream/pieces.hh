@@ -47,6 +47,7 @@ class Pieces {
   void follow(uint32_t rank, uint64_t first);
   int fetch(uint32_t rank, int32_t timeout_ms);
   int look_up(const Deadline& deadline);
+  [[nodiscard]] int report_lost() const;
 
   const Access& access_;
   obj_client* const client_;

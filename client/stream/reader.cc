@@ -19,8 +19,8 @@ int Reader::open(const Deadline& deadline, bool is_last) {
   if (const int status = access_.join(run_.scope())) return status;
   if (const int status = run_.reach(Run::Stage::kAwaited, deadline.left_ms())) return status;
   if (const int status = access_.join(cursor_)) return status;
-  if (const int status = access_.put(Access::options(cursor_, cursor_, OBJ_PUT_REPLACE),
-                                     uint64_t{0}, deadline.left_ms())) {
+  if (const int status =
+          access_.put(Access::options(cursor_, cursor_), uint64_t{0}, deadline.left_ms())) {
     return status;
   }
   return is_refused_ ? take_place(plan, deadline) : take_index(plan, deadline);
@@ -42,8 +42,7 @@ int Reader::check_run(const Deadline& deadline, Plan& plan) {
 int Reader::take_index(const Plan& plan, const Deadline& deadline) {
   for (uint32_t index = 0; index < plan.readers; index++) {
     const int status =
-        access_.put(Access::options(run_.reader(index), run_.scope(), OBJ_PUT_EXCLUSIVE), seat_,
-                    deadline.left_ms());
+        access_.put(Access::options(run_.reader(index), run_.scope()), seat_, deadline.left_ms());
     if (status == OBJ_OK) index_ = index;
     if (status != OBJ_EEXISTS) return status;
   }
@@ -76,8 +75,8 @@ int Reader::take_place(const Plan& plan, const Deadline& deadline) {
     seat_.first = gone.first;
     if (status == OBJ_OK) status = run_.find_last_report(gone.token, seat_.first);
     if (status == OBJ_OK) {
-      status = access_.put(Access::options(run_.after(gone.token), run_.scope(), OBJ_PUT_EXCLUSIVE),
-                           seat_, deadline.left_ms());
+      status = access_.put(Access::options(run_.after(gone.token), run_.scope()), seat_,
+                           deadline.left_ms());
     }
     if (status == OBJ_OK) index_ = index;
     if (status != OBJ_EEXISTS) return status;
@@ -102,11 +101,11 @@ void Reader::leave(bool has_failed) {
   (void)obj_delete(access_.client(), &id);
 }
 
-// It is visible before the cursor's scope ends, so no rank takes this reader for a dead one.
+// It is put before the cursor's scope ends, so no rank takes this reader for a dead one.
 void Reader::note_closed(bool has_seen_end) {
   if (is_closed_) return;
-  is_closed_ = access_.put(Access::options(run_.closed(seat_.token), run_.scope(), OBJ_PUT_VISIBLE),
-                           has_seen_end, Deadline::kQueryMs) == OBJ_OK;
+  is_closed_ = access_.put(Access::options(run_.closed(seat_.token), run_.scope()), has_seen_end,
+                           Deadline::kQueryMs) == OBJ_OK;
 }
 
 int Reader::await_plan(const Deadline& deadline) {
@@ -180,30 +179,26 @@ int Reader::await_step(const Deadline& deadline) {
   }
 }
 
-// All ranks have joined once a step was whole, so only the first step needs a count of them.
 int Reader::check_writers(const Deadline& deadline) {
+  if (!are_writers_gone_) are_writers_gone_ = finds_writers_gone(deadline);
+  if (!are_writers_gone_ || !pieces_.is_one_absent(deadline)) return OBJ_OK;
+  return pieces_.report_missing(OBJ_ELOST,
+                                "the stream is lost, because its writers have died or left");
+}
+
+// All ranks have joined once a step was whole, so only the first step needs a count of them.
+bool Reader::finds_writers_gone(const Deadline& deadline) {
   constexpr uint64_t kJudgeEveryNs = 4'000'000'000;
-  // The end of the scope can overtake the reports of the last pieces.
-  constexpr uint64_t kReportsNs = 300'000'000;
   const uint64_t now_ns = monotonic_ns();
-  if (now_ns >= lost_at_ns_ && pieces_.is_one_absent(deadline)) {
-    return pieces_.report_missing(OBJ_ELOST,
-                                  "the stream is lost, because its writers have died or left");
-  }
-  if (lost_at_ns_ != kForeverNs || (pieces_.step() == 0 && now_ns < judge_at_ns_) ||
-      !writers_.is_over(access_, run_.writers(), deadline)) {
-    return OBJ_OK;
-  }
+  if (pieces_.step() == 0 && now_ns < judge_at_ns_) return false;
+  if (!writers_.is_over(access_, run_.writers(), deadline)) return false;
+  if (pieces_.step() > 0) return true;
+  if (run_.reach(Run::Stage::kAwaited, deadline.left_ms(Deadline::kQueryMs)) == kOpenAgain)
+    return true;
   Run::Writers writers = Run::Writers::kGone;
-  if (pieces_.step() == 0) {
-    const bool is_present =
-        run_.reach(Run::Stage::kAwaited, deadline.left_ms(Deadline::kQueryMs)) != kOpenAgain;
-    if (is_present && run_.judge(plan_, deadline.left_ms(Deadline::kQueryMs), writers) != OBJ_OK)
-      return OBJ_OK;
-    judge_at_ns_ = now_ns + kJudgeEveryNs;
-  }
-  if (writers == Run::Writers::kGone) lost_at_ns_ = monotonic_ns() + kReportsNs;
-  return OBJ_OK;
+  if (run_.judge(plan_, deadline.left_ms(Deadline::kQueryMs), writers) != OBJ_OK) return false;
+  judge_at_ns_ = now_ns + kJudgeEveryNs;
+  return writers == Run::Writers::kGone;
 }
 
 int Reader::report(const Deadline& deadline) {

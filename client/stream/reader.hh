@@ -36,6 +36,7 @@ class Reader {
   int await_plan(const Deadline& deadline);
   int await_step(const Deadline& deadline);
   int check_writers(const Deadline& deadline);
+  bool finds_writers_gone(const Deadline& deadline);
   int report(const Deadline& deadline);
   void note_closed(bool has_seen_end);
 
@@ -53,7 +54,7 @@ class Reader {
   bool is_closed_ = false;  // the record of that is put
   uint64_t read_ranks_at_ns_ = 0;
   uint64_t judge_at_ns_ = 0;
-  uint64_t lost_at_ns_ = kForeverNs;
+  bool are_writers_gone_ = false;
   Life writers_;
   Life own_life_;
   Expected successor_;

@@ -38,7 +38,7 @@ void Reports::send(uint64_t passed, const Deadline& deadline) {
   entries_.clear();
   for (uint64_t step = sent_ + 1; step <= passed; step++)
     names_.push_back(run_.report(token_, step));
-  for (const std::string& name : names_) options_.push_back(Access::options(name, scope_, 0));
+  for (const std::string& name : names_) options_.push_back(Access::options(name, scope_));
   for (const obj_put_options& each : options_)
     entries_.push_back({nullptr, &part_, 1, nullptr, 0, &each});
   statuses_.resize(entries_.size());

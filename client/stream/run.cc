@@ -27,15 +27,18 @@ int Run::read_head(int32_t timeout_ms, Head& head) {
 }
 
 // A proposal has no scope, so that the losers of a race start none. Its TTL frees it instead.
+// OBJ_EEXISTS: the head is not as it was last read. Only a put without a comparison can take the
+// place of a lost one.
 int Run::put_head(const Head& head, int32_t timeout_ms) {
   constexpr uint64_t kProposalMs = 10'000;
   const bool is_proposal = head.stage == Stage::kProposed;
   const std::string name = root_ + "head";
   const std::string owner = is_proposal ? "" : scope();
-  obj_put_options options = Access::options(name, owner, OBJ_PUT_IF_VERSION);
+  obj_put_options options = Access::options(name, owner, version_ != 0 ? OBJ_PUT_IF_VERSION : 0);
   options.if_version = version_;
   options.ttl_ms = is_proposal ? kProposalMs : 0;
-  return access_.put(options, head, timeout_ms);
+  const int status = access_.put(options, head, timeout_ms);
+  return status == OBJ_ELOST ? OBJ_EEXISTS : status;
 }
 
 int Run::find(int32_t timeout_ms) {
@@ -81,10 +84,9 @@ int Run::read_plan(int32_t timeout_ms, Plan& plan) const {
   return status == OBJ_OK ? plan.check() : status;
 }
 
-// Only a read of ranges tells a lost object from one that was never put.
 int Run::read_present(std::span<obj_range> ranges, int32_t timeout_ms) const {
   obj_range_options options = OBJ_RANGE_OPTIONS_INIT;
-  options.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+  options.flags = OBJ_RANGE_NO_WAIT;
   (void)obj_read_ranges(access_.client(), ranges.data(), ranges.size(), timeout_ms, &options);
   for (const obj_range& range : ranges) {
     if (range.status == OBJ_OK || range.status == OBJ_ENOTFOUND || range.status == OBJ_ELOST ||
@@ -119,18 +121,21 @@ int Run::find_last_report(uint64_t reader, uint64_t& passed) const {
   constexpr size_t kPage = 64;
   const std::string prefix = reports(reader);
   std::vector<obj_entry> entries(kPage);
-  for (const uint32_t flags : {OBJ_CLUSTER, OBJ_CLUSTER | OBJ_LIST_LOST}) {
-    for (obj_cursor cursor{}; cursor.done == 0;) {
-      size_t count = 0;
-      if (const int status = obj_list_entries(access_.client(), prefix.c_str(), flags, &cursor,
-                                              entries.data(), kPage, &count)) {
-        return status;
-      }
-      for (const obj_entry& each : std::span(entries).first(count))
-        passed = std::max<uint64_t>(passed, std::strtoull(each.name + prefix.size(), nullptr, 10));
+  obj_cursor cursor{};
+  while (cursor.done == 0) {
+    size_t count = 0;
+    if (const int status =
+            obj_list_entries(access_.client(), prefix.c_str(), OBJ_CLUSTER | OBJ_LIST_WITH_MISSING,
+                             &cursor, entries.data(), kPage, &count)) {
+      return status;
     }
+    for (const obj_entry& each : std::span(entries).first(count))
+      passed = std::max<uint64_t>(passed, std::strtoull(each.name + prefix.size(), nullptr, 10));
   }
-  return OBJ_OK;
+  // The other gaps stand for losses that no repeat could clear up.
+  const uint32_t gaps = obj_list_gaps(&cursor) & (OBJ_GAP_UNKNOWN | OBJ_GAP_UNFLUSHED);
+  if (gaps == 0) return OBJ_OK;
+  return fail(OBJ_EUNAVAILABLE, "the last reader's step is unknown: %s", obj_gap_text(gaps));
 }
 
 int Run::count(uint32_t ranks, int32_t timeout_ms, Census& census) const {

@@ -55,7 +55,7 @@ int Writer::open(const Deadline& deadline, bool /*is_last*/) {
   if (const int status = run_.reach(Run::Stage::kBegun, deadline.left_ms())) return status;
   for (uint32_t index = 0; index < plan_.readers; index++)
     cursors_.emplace_back(access_, run_, options_, index);
-  const int status = access_.put(Access::options(run_.joined(rank_), scope_, OBJ_PUT_EXCLUSIVE),
+  const int status = access_.put(Access::options(run_.joined(rank_), scope_),
                                  Joined{.node = access_.node()}, deadline.left_ms());
   return status == OBJ_EEXISTS ? refuse(plan_) : status;
 }
@@ -116,8 +116,7 @@ int Writer::await_next_run(const Deadline& deadline) {
 }
 
 int Writer::agree_on_plan(const Deadline& deadline) {
-  int status = access_.put(Access::options(run_.plan(), scope_, OBJ_PUT_EXCLUSIVE), plan_,
-                           deadline.left_ms());
+  int status = access_.put(Access::options(run_.plan(), scope_), plan_, deadline.left_ms());
   if (status != OBJ_EEXISTS) return status;
   Plan plan;
   uint64_t version = 0;
@@ -147,7 +146,7 @@ int Writer::refuse(const Plan& plan) {
 int Writer::put_mark(bool is_end, int32_t timeout_ms) {
   const Mark mark{kMagic, run_.token(), is_end ? 1U : 0U};
   const std::string name = run_.piece(step_, rank_);
-  const obj_put_options options = Access::options(name, scope_, 0);
+  const obj_put_options options = Access::options(name, scope_);
   return obj_put_with(access_.client(), nullptr, nullptr, 0, &mark, sizeof mark, timeout_ms,
                       &options);
 }
@@ -195,8 +194,9 @@ int Writer::check_readers(const Deadline& deadline) {
 
 // If these puts fail, the rank counts as one that has died.
 void Writer::leave(bool /*has_failed*/) {
-  if (!has_ended_ && put_mark(false, 0) == OBJ_ETIMEOUT) return;
-  (void)access_.put(Access::options(run_.left(rank_), scope_, 0), has_ended_, 0);
+  const int status = has_ended_ ? OBJ_OK : put_mark(false, 0);
+  if (status == OBJ_ETIMEOUT || status == OBJ_EUNAVAILABLE) return;
+  (void)access_.put(Access::options(run_.left(rank_), scope_), has_ended_, 0);
 }
 
 // ---- readers ------------------------------------------------------------------------------------
@@ -249,13 +249,13 @@ int Writer::report_slow(const Cursor& cursor) const {
 
 // ---- pieces -------------------------------------------------------------------------------------
 
-// Only this rank can tell a piece that was deleted, or lost before its report, from a late one.
+// Only this rank can tell a piece that was deleted from a late one.
 int Writer::check_pieces(const Deadline& deadline) {
   const uint64_t number = slowest().passed();
   const obj_id id = id_named(run_.piece(number, rank_));
   obj_presence found{};
   (void)obj_lookup(access_.client(), &id, 1, deadline.left_ms(Deadline::kQueryMs), &found);
-  if (found.status != OBJ_ENOTFOUND) return OBJ_OK;
+  if (found.status != OBJ_ENOTFOUND && found.status != OBJ_ELOST) return OBJ_OK;
   return fail(OBJ_ELOST,
               "this rank's piece of step %" PRIu64 " is lost or deleted: start both sides again",
               number);
@@ -305,11 +305,12 @@ void Writer::make_room() {
 
 int Writer::reserve(const Deadline& deadline, obj_put_options& options) {
   if (has_ended_) return fail(OBJ_EINVAL, "this rank has ended, and takes no more steps");
+  if ((options.flags & OBJ_PUT_CACHE) != 0)
+    return fail(OBJ_EINVAL, "a piece must stay until it is read: leave OBJ_PUT_CACHE out");
   if (!reserved_.empty()) make_room();  // its put may lack that
   if (const int status = await_turn(deadline)) return status;
   if (const int status = delete_passed(deadline)) return status;
   if (reserved_.empty()) reserved_ = run_.piece(step_, rank_);
-  options.flags |= OBJ_PUT_KEEP;
   options.name = reserved_.c_str();
   options.scope = scope_.c_str();
   return OBJ_OK;

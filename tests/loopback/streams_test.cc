@@ -165,6 +165,13 @@ class Streams : public testing::Test {
   obj_step step_{};
 };
 
+TEST_F(Streams, a_piece_cannot_be_a_cache_object) {
+  const Side writer = join(obj_stream_open_writer, client_);
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_CACHE;
+  EXPECT_THAT(obj_stream_reserve(writer.get(), kLongMs, &options), Gives(OBJ_EINVAL));
+}
+
 TEST_F(Streams, threads_with_their_own_clients) { read_from_two_ranks(node_.open(), node_.open()); }
 
 TEST_F(Streams, threads_that_share_a_client) { read_from_two_ranks(client_, client_); }
