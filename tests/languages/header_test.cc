@@ -112,7 +112,7 @@ TEST_F(Header, a_draft_that_was_deleted_is_used_up_by_its_seal) {
 
 TEST_F(Header, a_put_stores_its_name_and_options) {
   const obj::Id id = "text";
-  store_.put(id, "abc", {.flags = OBJ_PUT_KEEP, .ttl = 1h, .scope = "other"});
+  store_.put(id, "abc", {.ttl = 1h, .scope = "other"});
   EXPECT_EQ(store_.get<char>(obj::Id::from_hex(id.hex())).size(), 3U);
   obj_entry entry{};
   obj::check(obj_describe(store_.handle(), &id.raw(), 0, &entry));
@@ -130,7 +130,7 @@ TEST_F(Header, a_put_stores_its_name_and_options) {
 TEST_F(Header, a_put_replaces_a_version) {
   const obj::Id id("changing");
   EXPECT_EQ(store_.version(id), 0U);
-  store_.put(id, "a", {.flags = OBJ_PUT_REPLACE | OBJ_PUT_VISIBLE});
+  store_.put(id, "a", {.flags = OBJ_PUT_REPLACE});
   const uint64_t first = store_.version(id);
   store_.put(id, "b", {.if_version = first});
   EXPECT_EQ(status_of([&] { store_.put(id, "c", {.if_version = first}); }), OBJ_EEXISTS);

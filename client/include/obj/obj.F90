@@ -23,11 +23,12 @@ module obj
     OBJ_ETOOLARGE = -12, OBJ_ECANCELLED = -13, OBJ_ENOTOWNER = -14, OBJ_EUNAVAILABLE = -15, &
     OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18, OBJ_EEND = -19
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
-    OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64
+    OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64, &
+    OBJ_PUT_MISS_FAST = 128
   integer, parameter, public :: OBJ_GET_IF_EXISTS = 1, OBJ_GET_EXPECTED = 4
   integer, parameter, public :: OBJ_FOREVER = -1
 
-  integer, parameter :: default_timeout_ms = 60000
+  integer, parameter :: default_timeout_ms = 60000, default_put_timeout_ms = 30000
   integer, parameter :: rank_max = 7
   integer, parameter :: i64 = c_int64_t
 
@@ -513,7 +514,7 @@ contains
                 'obj_ticket_ahead ' // name, stat, errmsg)
   end function
 
-  ! 0: no node has the object.
+  ! 0: no node has the object. A lost object is the error OBJ_ELOST.
   integer(i64) function obj_version_of(store, name, timeout_ms, stat, errmsg) result(version)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
@@ -521,12 +522,17 @@ contains
     integer, intent(out), optional :: stat
     character(*), intent(inout), optional :: errmsg
     type(c_presence) :: found
+    type(outcome) :: ended
     integer(c_int) :: status
 
     version = 0
     status = c_lookup_versions(store%handle, id_of(name), 1_c_size_t, time_limit(timeout_ms), &
                                found, version)
-    call finish(of_call(status), 'obj_version_of ' // name, stat, errmsg)
+    ended = of_call(status)
+    if (found%status == OBJ_ELOST) then
+      ended = outcome(OBJ_ELOST, 'the object was lost: put it again, or delete it')
+    end if
+    call finish(ended, 'obj_version_of ' // name, stat, errmsg)
   end function
 
   subroutine obj_delete(store, name, stat, errmsg)
@@ -773,12 +779,12 @@ contains
     bytes = bytes_of(extents, element_bytes)
     if (.not. present(draft)) then
       ended = of_call(c_put_with(store%handle, c_null_ptr, data, bytes, metadata, &
-                                 len(metadata, i64), time_limit(timeout_ms), raw))
+                                 len(metadata, i64), put_time_limit(timeout_ms), raw))
       return
     end if
     draft%client = store%handle
     ended = of_call(c_create_with(store%handle, c_null_ptr, bytes, len(metadata, i64), &
-                                  time_limit(timeout_ms), raw, draft%bytes))
+                                  put_time_limit(timeout_ms), raw, draft%bytes))
     if (ended%status == OBJ_OK) call write_metadata(draft, metadata)
   end function
 
@@ -994,6 +1000,13 @@ contains
 
     time_limit = default_timeout_ms
     if (present(timeout_ms)) time_limit = int(timeout_ms, c_int32_t)
+  end function
+
+  pure integer(c_int32_t) function put_time_limit(timeout_ms)
+    integer, intent(in), optional :: timeout_ms
+
+    put_time_limit = default_put_timeout_ms
+    if (present(timeout_ms)) put_time_limit = int(timeout_ms, c_int32_t)
   end function
 
   type(c_id) function id_of(name)

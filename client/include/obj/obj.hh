@@ -115,6 +115,8 @@ class Timeout {
 
 inline constexpr Timeout kForever = std::chrono::hours::max();
 inline constexpr Timeout kDefaultTimeout = std::chrono::seconds(60);
+// It covers the wait for a node that has died.
+inline constexpr Timeout kDefaultPutTimeout = std::chrono::seconds(30);
 
 // An object's id. One that is made from a name keeps it, and a put stores it with the object.
 class Id {
@@ -172,7 +174,7 @@ struct PutOptions {
   std::chrono::milliseconds ttl{0};    // 0: none
   std::optional<std::string> scope{};  // not set: $OBJD_SCOPE; empty: none
   std::string metadata{};              // any bytes
-  Timeout timeout = kDefaultTimeout;
+  Timeout timeout = kDefaultPutTimeout;
   std::optional<uint64_t> if_version{};  // set: it replaces only that version; 0: no object
 };
 
@@ -591,11 +593,14 @@ class Client {
     check(obj_read_ranges(handle(), ranges.data(), ranges.size(), timeout.ms(), &options));
   }
 
-  // obj_lookup_versions() of one object. 0: no node has it.
+  // obj_lookup_versions() of one object. 0: no node has it. A lost object throws OBJ_ELOST.
   [[nodiscard]] uint64_t version(const Id& id, Timeout timeout = kDefaultTimeout) const {
     obj_presence found{};
     uint64_t number = 0;
     check(obj_lookup_versions(handle(), &id.raw(), 1, timeout.ms(), &found, &number));
+    if (found.status == OBJ_ELOST) {
+      throw Error(OBJ_ELOST, "object " + id.hex() + " was lost: put it again, or delete it");
+    }
     return number;
   }
 
