@@ -276,10 +276,10 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
-              summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+              summary: "The cluster has lost kept objects. objctl ls --lost lists those that are still lost."
           - exp_labels: {job: briefly, severity: critical}
             exp_annotations:
-              summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+              summary: "The cluster has lost kept objects. objctl ls --lost lists those that are still lost."
 
   - interval: 1m
     input_series:
@@ -293,7 +293,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
-              summary: "Objects that lack a replica: 7. objctl ls --cluster --under-replicated lists them."
+              summary: "Objects that lack a replica: 7. objctl ls --under-replicated lists them."
 
   - interval: 1m
     input_series:
@@ -306,7 +306,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: bad, severity: warning}
             exp_annotations:
-              summary: "bad withholds objects that may have been deleted. Run objctl doctor there."
+              summary: "bad withholds objects that may have been deleted, or whose names are taken. Run objctl doctor there."
 
   - interval: 1m
     input_series:

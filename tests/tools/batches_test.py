@@ -34,7 +34,7 @@ class Batches(ClusterCase):
         (self.folder / "list").write_text(
             "\ufeff# saved on Windows\r\n\r\nname:two parts\ta\tempty\tb c\r\nname:x   a a \r\n"
             "name:missing a nowhere\nname:x empty\nname:huge large large large\nname:none empty")
-        put = self.ctl(self.holder, "put-many", "list", "--json", "--keep", "--metadata", "m")
+        put = self.ctl(self.holder, "put-many", "list", "--json", "--metadata", "m")
         self.assertEqual(put.returncode, 1)
         self.assertEqual(fields(put.stdout, "data_bytes"), [(10,), (10,), (0,)])
         self.assertEqual(fields(put.stderr, "status"),
@@ -110,7 +110,7 @@ class Batches(ClusterCase):
         contents = [(self.folder / name).read_bytes() for name in ("middle", "rest", "a")]
         self.assertEqual(contents, [b"234", b"789", b"01234"])
         self.assertEqual(list(self.folder.glob("a?")), [])
-        self.assertEqual(reader.run("ls", "--quiet"), b"")
+        self.assertEqual(reader.run("ls", "--local", "--quiet"), b"")
         absent = self.ctl(reader, "get", "name:gone", "--range", "5:1")
         self.assertIn(b"no node has it", absent.stderr)
 
@@ -123,7 +123,7 @@ class Batches(ClusterCase):
 
     def test_batches_larger_than_the_arena_and_than_one_part(self):
         lines = "".join(f"name:{count} {'a ' * count} large\n" for count in range(11))
-        put = self.ctl(self.holder, "put-many", "-", "--keep", "--timeout", "60000", text=lines)
+        put = self.ctl(self.holder, "put-many", "-", "--timeout", "60000", text=lines)
         self.assertEqual((put.returncode, len(put.stdout.splitlines())), (0, 11))
         lines = "".join(f"name:{count} {5 * count}: out{count}\n" for count in range(11))
         self.assertEqual(self.ctl(self.holder, "read-ranges", "-", text=lines).returncode, 0)

@@ -75,15 +75,15 @@ expect ''
 # Ids come from the daemon, quickly or not at all.
 complete_line 'objctl get 00'
 expect '00aa 00bb'
-expect_call '--timeout 500 ls --quiet --sort none --limit 200 00'
+expect_call '--timeout 500 ls --local --quiet --sort none --limit 200 00'
 complete_line 'objctl rm 00aa '
 expect '00aa 00bb 11cc'
 complete_line 'objctl --socket /s stat 1'
 expect '11cc'
-expect_call '--socket /s --timeout 500 ls --quiet --sort none --limit 200 1'
+expect_call '--socket /s --timeout 500 ls --local --quiet --sort none --limit 200 1'
 complete_line 'objctl --socket=/s pin --owner me 1' objctl --socket = /s pin --owner me 1
 expect '11cc'
-expect_call '--socket=/s --timeout 500 ls --quiet --sort none --limit 200 1'
+expect_call '--socket=/s --timeout 500 ls --local --quiet --sort none --limit 200 1'
 complete_line 'objctl put f --id 0'
 expect '00aa 00bb'
 

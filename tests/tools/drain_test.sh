@@ -20,7 +20,7 @@ wait_for_nodes "$objctl"
 head -c 100000 /dev/urandom > "$folder/small"
 head -c 5000000 /dev/urandom > "$folder/large"
 
-on 1 put --keep --replicas 2 --name twice "$folder/small" > /dev/null
+on 1 put --replicas 2 --name twice "$folder/small" > /dev/null
 [ "$(on 3 where name:twice | grep -c primary)" -eq 2 ] || fail "the put has not two primary copies"
 refuses 'only 3 nodes' on 1 --timeout 0 put --replicas 4 --name often "$folder/small"
 if on 2 where name:often > /dev/null; then fail "a failed put left a copy"; fi
@@ -44,7 +44,7 @@ on 1 contains name:large-1 > /dev/null || fail "the drain pushed out another nod
 on 1 rm name:large name:large-1
 
 # Node 1 may have handed its first replica on, while its large put waited for room.
-on 1 put --keep --replicas 2 --name last "$folder/small" > /dev/null
+on 1 put --replicas 2 --name last "$folder/small" > /dev/null
 on 1 drain 2> "$folder/note" | grep -q 'can be stopped' || fail "the drain does not say that it is complete"
 grep -q 'only directory' "$folder/note" || fail "the drain does not mention the directory"
 on 1 metrics | grep -qx 'objd_cluster_draining 1' || fail "the metrics do not show the drain"

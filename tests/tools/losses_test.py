@@ -45,8 +45,8 @@ class Losses(ClusterCase):
         witness = self.witness
         self.victim.run("put", "--name", "thrice", "--replicas", "3", "-", data=b"x")
         for name in "cab":
-            self.victim.run("put", "--name", name, "--keep", "-", data=b"xy")
-        wait_until(lambda: len(rows(witness, "ls", "--cluster")) == 4)
+            self.victim.run("put", "--name", name, "-", data=b"xy")
+        self.assertEqual(len(rows(witness, "ls")), 4)
         wait_until(lambda: not findings(witness))
         self.assertRegex(witness.run("status").decode(), r"leader 127.0.0.1:\d+, epoch \d")
 
@@ -63,15 +63,16 @@ class Losses(ClusterCase):
             self.assertEqual(metric(witness, "objd_cluster_" + name), value, name)
         self.assertRegex(witness.run("status").decode(), "ABSENT: 77\n.*3 kept objects LOST")
 
-        lost = rows(witness, "ls", "--cluster", "--lost")
+        lost = rows(witness, "ls", "--lost")
         self.assertEqual([(row["name"], row["state"], row["last_node"], row["data_bytes"])
                           for row in lost], [(name, "lost", 77, 2) for name in "abc"])
-        part = rows(witness, "ls", "--cluster", "--lost", "--after", "a", "--limit", "1")
+        part = rows(witness, "ls", "--lost", "--after", "a", "--limit", "1")
         self.assertEqual(part, [lost[1]])
-        self.assertRegex(witness.run("ls", "--cluster", "--lost").decode(),
-                         r"lost +77 +keep,owner=\S+ +a")
-        short = rows(witness, "ls", "--cluster", "--under-replicated")
-        self.assertEqual([(row["name"], row["copies"]) for row in short], [("thrice", 2)])
+        self.assertRegex(witness.run("ls", "--lost").decode(),
+                         r"lost +77 +owner=\S+ +a")
+        short = rows(witness, "ls", "--under-replicated")
+        self.assertEqual([(row["name"], row["copies"]) for row in short],
+                         [("a", 0), ("b", 0), ("c", 0), ("thrice", 2)])
         for more in ([], ["--range", "0:1"]):
             self.assertRegex(attempt(witness, "get", "name:a", *more).stderr, "is lost.*node 77")
         self.assertEqual(rows(witness, "where", "name:a")[0]["state"], "lost")
@@ -80,10 +81,50 @@ class Losses(ClusterCase):
         witness.run("forget", "77")
         wait_until(lambda: not findings(witness))
 
+    def test_no_command_calls_a_lost_object_absent(self):
+        self.start(2)
+        witness, folder = self.witness, new_folder(self)
+        (folder / "file").write_text("x")
+        self.victim.run("put", folder, "--name", "f")
+        unnamed = [self.victim.run("put", "-", data=b"x").decode().strip() for _ in range(2)]
+        alive = witness.run("put", "-", data=b"x").decode().strip()
+        self.victim.process.kill()
+        wait_until(lambda: len(rows(witness, "ls", "--lost")) == 3)
+
+        listed = {row.get("name", row["id"]): row["state"] for row in rows(witness, "ls")}
+        self.assertEqual(listed, {**dict.fromkeys(["f/file", *unnamed], "lost"), alive: "sealed"})
+        row, = rows(witness, "ls", "--state", "lost", "--prefix", "f/")
+        self.assertEqual(row["last_node"], 77)
+        looked_up = attempt(witness, "lookup", "name:f/file")
+        self.assertEqual((looked_up.returncode, looked_up.stdout.split()[1]), (1, "lost"))
+        (folder / "list").write_text(f"name:f/file 0:1 {folder}/range\n")
+        for command in (["get", "name:f/file", "--if-exists"],
+                        ["get", "name:f/file", "--if-exists", "--range", "0:1", "--timeout=5000"],
+                        ["read-ranges", folder / "list"],
+                        ["put", folder / "file", "--name", "f/file", "--if-version", "0"]):
+            error = attempt(witness, "--json", *command).stderr
+            self.assertEqual(json.loads(error)["status"], "OBJ_ELOST", command)
+
+        witness.run("put", folder, "--name", "f")
+        self.assertEqual(witness.run("get", "name:f/file"), b"x")
+
+    def test_doctor_names_an_object_whose_name_was_taken_while_its_node_was_lost(self):
+        self.start(2)
+        self.victim.run("put", "--name", "my model", "--durable", "-", data=b"old")
+        self.victim.kill()
+        wait_until(lambda: rows(self.witness, "ls", "--lost"))
+        self.witness.run("put", "--name", "my model", "-", data=b"new")
+        self.victim.start()
+        wait_until(lambda: self.victim.status()["cluster"]["admitted"])
+        self.assertIn("node 77 withholds 1 object, such as 'my model':",
+                      findings(self.victim)["withheld"])
+        self.assertEqual(self.victim.run("get", "name:my model"), b"new")
+        self.witness.run("rm", "name:my model")
+        wait_until(lambda: "withheld" not in findings(self.victim))
+
     def test_a_stalled_holders_object_is_not_called_absent(self):
         self.start(600)
         self.victim.put("plain", 5)
-        wait_until(lambda: rows(self.witness, "ls", "--cluster"))
         self.victim.process.send_signal(signal.SIGSTOP)
         wait_until(lambda: rows(self.witness, "where", "name:plain")[0].get("state") == "missing")
         for command in (["get"], ["--timeout", "300", "get", "--if-exists"],
@@ -92,15 +133,20 @@ class Losses(ClusterCase):
             error = attempt(self.witness, "--json", *command, "name:plain").stderr
             self.assertRegex(json.loads(error)["status"], "(?i)timeout|unavailable", command)
             self.assertIn("node 77", error, command)
+        for selection in ([], ["--under-replicated"]):
+            listed = attempt(self.witness, "ls", *selection)
+            self.assertEqual((listed.returncode, listed.stdout), (1, ""))
+            self.assertIn("silent node", listed.stderr)
+        self.assertEqual(attempt(self.witness, "ls", "--partial").returncode, 0)
         self.victim.process.send_signal(signal.SIGCONT)
         self.assertEqual(self.witness.get("plain"), 5)
 
     def test_a_node_that_left_after_a_drain_is_no_finding(self):
         self.start(2)
-        self.victim.run("put", "--name", "a", "--keep", "-", data=b"x")
+        self.victim.run("put", "--name", "a", "-", data=b"x")
         self.victim.run("drain")
         self.victim.stop()
-        self.first.run("put", "--name", "b", "--keep", "-", data=b"x")
+        self.first.run("put", "--name", "b", "-", data=b"x")
         marker = self.add_node("--node-id", "78")
         marker.process.kill()
         wait_until(lambda: self.logged("nodes_absent"))
@@ -108,7 +154,7 @@ class Losses(ClusterCase):
         self.assertEqual(set(findings(self.witness)), {"nodes"})
 
     def test_the_selections_of_ls_need_the_cluster_and_exclude_each_other(self):
-        for flags in (["--lost"], ["--cluster", "--lost", "--under-replicated"]):
+        for flags in (["--local", "--lost"], ["--lost", "--under-replicated"]):
             done = subprocess.run([OBJCTL, "ls", *flags], capture_output=True, text=True)
             self.assertEqual(done.returncode, 2)
             self.assertIn("--lost", done.stderr)
@@ -122,7 +168,7 @@ class Losses(ClusterCase):
 
         bare = self.add_node("--pool", "off", has_storage=False)
         for name in "xyz":
-            bare.put(name, 9 << 20)
+            bare.run("put", "--name", name, "--cache", "-", data=bytes(9 << 20))
             self.witness.put("stored-" + name, 9 << 20)
         self.assertEqual(metric(bare, "objd_dropped_objects_total"), 2)
         self.assertGreater(metric(self.witness, "objd_evicted_objects_total"), 0)

@@ -42,7 +42,7 @@ class Owners(ClusterCase):
     def test_another_user_is_refused_on_every_node_and_logged(self):
         one = self.start()
         two = self.start()
-        self.does(ALICE, one, "put", "-", "--name", "a", "--keep", "--scope", "train")
+        self.does(ALICE, one, "put", "-", "--name", "a", "--scope", "train")
         self.does(ALICE, one, "pin", "name:a", "--owner", "job")
         self.may_not(BOB, one, "unpin", "name:a", "--owner", "job")
         for node in one, two:
@@ -83,7 +83,7 @@ class Owners(ClusterCase):
 
     def test_a_stored_object_keeps_its_owner(self):
         node = self.start()
-        self.does(ALICE, node, "put", "-", "--name", "a", "--keep")
+        self.does(ALICE, node, "put", "-", "--name", "a")
         node.stop()
         node.start()
         self.may_not(BOB, node, "rm", "name:a")
@@ -93,7 +93,7 @@ class Owners(ClusterCase):
         one = self.start(access="all")
         two = self.start(access="all")
         self.does(ALICE, one, "put", "-", "--name", "a", "--scope", "train")
-        for node, *words in (one, "ls"), (two, "ls", "--cluster"), (one, "stat", "name:a"):
+        for node, *words in (one, "ls", "--local"), (two, "ls"), (one, "stat", "name:a"):
             self.assertEqual(json.loads(node.run(*words, "--json"))["owner"], ALICE)
             self.assertIn(f"owner={ALICE}", node.run(*words).decode())
         self.assertEqual(json.loads(two.run("scopes", "--json"))["scopes"][0]["owner"], ALICE)

@@ -21,7 +21,7 @@ def ctl(node, *arguments, data=b""):
 class Retention(ClusterCase):
     def test_no_kept_put_that_succeeded_is_lost(self):
         node = alone(self, "--object-store-memory", "64M", "--objects-max", "1024")
-        puts = [ctl(node, "put", "-", "--keep", "--name", str(number), "--timeout", "50",
+        puts = [ctl(node, "put", "-", "--name", str(number), "--timeout", "50",
                     data=bytes([number]) * (8 * MIB)) for number in range(20)]
         self.assertEqual([put.returncode for put in puts], [0] * 8 + [1] * 12)
         self.assertRegex(puts[-1].stderr, rb"64(\.0)? MiB in 8 kept objects")
@@ -31,14 +31,14 @@ class Retention(ClusterCase):
         self.assertIn(b"objd_ledger_kept_bytes %d\n" % (64 * MIB), ctl(node, "metrics").stdout)
 
         ctl(node, "rm", "name:0")
-        self.assertEqual(ctl(node, "put", "-", "--keep", data=bytes(8 * MIB)).returncode, 0)
+        self.assertEqual(ctl(node, "put", "-", data=bytes(8 * MIB)).returncode, 0)
         node.stop()
         self.assertIn("kept_objects_lost", node.log())
 
     def test_a_table_that_is_full_of_kept_objects_says_so(self):
         node = alone(self, "--object-store-memory", "16M", "--objects-max", "16")
         for _ in range(16):
-            self.assertEqual(ctl(node, "put", "-", "--keep").returncode, 0)
+            self.assertEqual(ctl(node, "put", "-").returncode, 0)
         error = ctl(node, "put", "-", "--timeout", "50").stderr
         self.assertIn(b"objects_max", error)
         self.assertIn(b"16 kept objects", error)
@@ -68,7 +68,7 @@ class Names(ClusterCase):
         node = alone(self, "--object-store-memory", "16M", "--objects-max", "1024")
         for name in ODD_NAMES:
             self.assertEqual(ctl(node, "put", "-", "--name", name).returncode, 0, name)
-        self.assertEqual(names(node, "ls", "--cluster"), sorted(ODD_NAMES))
+        self.assertEqual(names(node, "ls"), sorted(ODD_NAMES))
         self.assertEqual(names(node, "stat", *[b"name:" + name for name in ODD_NAMES]), ODD_NAMES)
         for name in ODD_NAMES:
             self.assertEqual(names(node, "ls", "--prefix", name)[0], name)
@@ -83,16 +83,19 @@ class Names(ClusterCase):
     def test_names_are_listed_and_deleted_across_the_cluster(self):
         one = self.add_node()
         two = self.add_node()
-        one.run("put", "-", "--name", "run/1", "--keep", "--ttl", "3600", data=b"one")
+        one.run("put", "-", "--name", "run/1", "--ttl", "3600", data=b"one")
         two.put("run/2", 5)
         two.put("other", 5)
         two.run("put", "-", data=b"unnamed")
         two.get("run/1")
-        self.assertEqual(names(one, "ls", "--cluster"), [b"other", b"run/1", b"run/2", b""])
-        self.assertEqual(names(one, "ls", "--cluster", "--after", "other", "--limit", "1"),
+        self.assertEqual(names(one, "ls"), [b"other", b"run/1", b"run/2", b""])
+        self.assertEqual(names(one, "ls", "--after", "other", "--limit", "1"),
                          [b"run/1"])
-        self.assertEqual(names(two, "ls", "--prefix", "run/"), [b"run/1", b"run/2"])
-        for command in (["where", "name:run/1"], ["ls", "--cluster", "--prefix", "run/1"]):
+        self.assertEqual(names(one, "ls", "--cluster", "--prefix", "run/"), [b"run/1", b"run/2"])
+        self.assertEqual(names(one, "ls", "--local"), [b"run/1"])
+        self.assertEqual(names(two, "ls", "--local", "--prefix", "run/"), [b"run/1", b"run/2"])
+        self.assertRegex(ctl(one, "put", "-", "--name", "other").stderr, b"exists")
+        for command in (["where", "name:run/1"], ["ls", "--prefix", "run/1"]):
             row, = rows(two, *command)
             self.assertEqual((row["name"], row["retention"]), ("run/1", "keep"))
             self.assertTrue(3000 < row["ttl_s"] <= 3600)
@@ -103,7 +106,7 @@ class Names(ClusterCase):
         self.assertEqual(one.run("rm", "--prefix", "run/"), b"deleted 2 objects\n")
         self.assertEqual(names(two, "ls", "--sort", "name"), [b"other", b""])
         self.assertEqual(rows(one, "rm", "--prefix", "", "--force"), [{"deleted": 1}])
-        self.assertEqual(names(one, "ls", "--cluster"), [b""])
+        self.assertEqual(names(one, "ls"), [b""])
 
 
 if __name__ == "__main__":

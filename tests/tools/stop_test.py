@@ -14,13 +14,13 @@ OBJECTS_LOST = 3
 class Stop(ClusterCase):
     def node(self, *options, **more):
         node = self.add_node(*options, **{"has_storage": False, **more})
-        node.run("put", "--visible", "--name", "joined", "-", data=b"")
+        node.run("put", "--name", "joined", "-", data=b"")
         node.run("rm", "name:joined")
         return node
 
     def keep(self, node, count, *options, size=MIB):
         for number in range(count):
-            node.run("put", "--keep", "--visible", "--name", f"result/{number}", *options, "-",
+            node.run("put", "--name", f"result/{number}", *options, "-",
                      data=bytes(size))
 
     def holds(self, node, name):

@@ -64,14 +64,14 @@ groups:
         expr: max by (job) (objd_cluster_lost_objects) > 0 or max by (job) (increase(objd_cluster_losses_total[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+          summary: "The cluster has lost kept objects. objctl ls --lost lists those that are still lost."
 
       - alert: ObjdReplicasMissing
         expr: max by (job) (objd_cluster_replicas_under_replicated_objects) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Objects that lack a replica: {{ $value }}. objctl ls --cluster --under-replicated lists them."
+          summary: "Objects that lack a replica: {{ $value }}. objctl ls --under-replicated lists them."
 
       - alert: ObjdDirectoryNearlyFull
         expr: max by (job) (objd_cluster_directory_memory_bytes / (objd_cluster_directory_memory_limit_bytes > 0)) > 0.9
@@ -123,7 +123,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} withholds objects that may have been deleted. Run objctl doctor there."
+          summary: "{{ $labels.instance }} withholds objects that may have been deleted, or whose names are taken. Run objctl doctor there."
 
       - alert: ObjdOutOfMemory
         expr: increase(objd_out_of_memory_total[10m]) > 0

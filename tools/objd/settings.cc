@@ -488,8 +488,8 @@ std::vector<Setting> spill_settings_of(SpillConfig& spill) {
       {"none", SpillCodec::kNone}, {"lz4", SpillCodec::kLz4}, {"zstd", SpillCodec::kZstd}};
   return {
       {"spill_directory",
-       "directories and s3:// buckets for objects that leave memory, by commas; empty: they are "
-       "evicted for good",
+       "directories and s3:// buckets for objects that leave memory, by commas; empty: only "
+       "cache objects leave",
        "", [&](const std::string& value) { return apply_directories(value, spill.directories); }},
       {"s3_credentials_file", "keys for s3:// entries; empty: AWS_ACCESS_KEY_ID and the like", "",
        [&](const std::string& value) -> Problem {

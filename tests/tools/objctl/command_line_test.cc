@@ -122,9 +122,11 @@ TEST(CommandLine, ls_takes_filters_order_and_columns) {
   EXPECT_EQ(options.limit, 5u);
 }
 
-TEST(CommandLine, ls_shows_everything_by_id_unless_told_otherwise) {
+TEST(CommandLine, ls_shows_the_whole_cluster_by_name_unless_told_otherwise) {
+  EXPECT_EQ(parsed<LsOptions>({"ls", "--local"}).order.key, ListingOrder::Key::kId);
   const auto options = parsed<LsOptions>({"ls"});
-  EXPECT_EQ(options.order.key, ListingOrder::Key::kId);
+  EXPECT_TRUE(options.columns.is_cluster);
+  EXPECT_EQ(options.order.key, ListingOrder::Key::kName);
   EXPECT_FALSE(options.order.is_reversed);
   EXPECT_EQ(options.limit, std::nullopt);
   EXPECT_TRUE(options.filter.admits(obj_info{}));
@@ -135,6 +137,7 @@ TEST(CommandLine, takes_several_objects) {
   EXPECT_EQ(parsed<Objects>({"contains", kHex, kHex}).size(), 2u);
   EXPECT_TRUE(accepted({"rm", kHex, "name:a", "name:b"}));
   EXPECT_TRUE(accepted({"rm", "--prefix", "", "--force"}));
+  EXPECT_TRUE(accepted({"drain", "--evict"}));
   EXPECT_TRUE(accepted({"pin", "name:a", "--owner", "serving", "name:b"}));
   EXPECT_TRUE(accepted({"unpin", "name:a", "--owner", "x"}));
   EXPECT_TRUE(accepted({"wait", "name:a", "name:b", "--count", "2"}));
@@ -163,7 +166,6 @@ TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
       {"put", "f", "--keep", "--cache"},
       {"put", "f", "--cache", "--replicas", "2"},
       {"put", "f", "--cache", "--durable"},
-      {"drain", "--cancel", "--evict"},
       {"put", "f", "--replicas", "0"},
       {"put", "f", "--replicas", "-1"},
       {"put", "f", "--replicas", "1000"},
@@ -186,6 +188,10 @@ TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
       {"rm", "--force", kHex},
       {"ls", "--prefix", std::string(1025, 'x')},
       {"ls", "xyz"},
+      {"ls", "--local", "--cluster"},
+      {"ls", "--local", "--under-replicated"},
+      {"rm", "--partial", kHex},
+      {"put", "f", "--exclusive", "--replace"},
       {"ls", "--state", "gone"},
       {"ls", "--min-size", "big"},
       {"ls", "--sort", "1"},

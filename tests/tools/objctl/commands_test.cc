@@ -85,17 +85,25 @@ TEST_F(Commands, put_stores_a_file_and_prints_its_id) {
 
 TEST_F(Commands, put_passes_its_options_on) {
   write_file(path("in"), "bytes");
-  ASSERT_EQ(run({"put", path("in"), "--name", "007", "--keep", "--exclusive", "--scope", "job",
-                 "--ttl", "1.5", "--replicas", "010"})
+  ASSERT_EQ(run({"put", path("in"), "--name", "007", "--durable", "--scope", "job", "--ttl", "1.5",
+                 "--replicas", "010"})
                 .exit_code,
             0);
   const auto stored = fake_libobj::object(fake_libobj::id_of("007"));
-  EXPECT_EQ(stored.flags, OBJ_PUT_KEEP | OBJ_PUT_EXCLUSIVE);
+  EXPECT_EQ(stored.flags, OBJ_PUT_DURABLE);
   EXPECT_EQ(stored.name, "007");
   EXPECT_EQ(stored.scope, "job");
   EXPECT_EQ(stored.ttl_ms, 1500u);
   EXPECT_EQ(stored.replicas, 10u);
   EXPECT_GE(stored.timeout_ms, 30'000);
+}
+
+TEST_F(Commands, put_accepts_the_options_that_describe_every_put) {
+  write_file(path("in"), "bytes");
+  ASSERT_EQ(run({"put", path("in"), "--name", "x", "--keep", "--exclusive", "--visible"}).exit_code,
+            0);
+  EXPECT_EQ(object(id_of("x")).flags, 0U);
+  EXPECT_EQ(object(id_of("x")).timeout_ms, 30'000);
 }
 
 TEST_F(Commands, put_stores_the_name_and_refuses_one_that_does_not_fit) {
@@ -277,11 +285,27 @@ TEST_F(Commands, what_is_printed_into_a_file_without_room_is_a_failure) {
 TEST_F(Commands, ls_lists_all_objects_sorted) {
   put("x", "12345");
   put("y", "1");
-  const Ran ran = run({"ls", "--sort", "size"});
+  const Ran ran = run({"ls", "--local", "--sort", "size"});
   EXPECT_EQ(ran.exit_code, 0);
   EXPECT_EQ(ran.out, listing_header({}) + id_text(id_of("y")) +
                          "          1B  sealed    -        y\n" + id_text(id_of("x")) +
                          "          5B  sealed    -        x\n");
+}
+
+TEST_F(Commands, ls_fails_on_a_gap_unless_it_is_partial_or_local) {
+  put("x", "1");
+  store().gaps = OBJ_GAP_MISSING;
+  for (const char* selection : {"--quiet", "--cluster", "--under-replicated", "--lost"}) {
+    const Ran ran = run({"ls", selection});
+    EXPECT_EQ(ran.exit_code, 1) << selection;
+    EXPECT_EQ(ran.out, "");
+    EXPECT_TRUE(ran.error.contains("a gap; --partial")) << ran.error;
+  }
+  const Ran partial = run({"ls", "--quiet", "--partial"});
+  EXPECT_EQ(partial.exit_code, 0);
+  EXPECT_EQ(partial.out, id_text(id_of("x")) + "\n");
+  EXPECT_EQ(partial.error, "objctl: ls: the list may be incomplete: a gap\n");
+  EXPECT_EQ(run({"ls", "--local"}).error, "");
 }
 
 TEST_F(Commands, ls_filters_and_limits) {
@@ -322,7 +346,7 @@ TEST_F(Commands, ls_lists_once_what_leaves_memory_meanwhile) {
 TEST_F(Commands, ls_in_json_is_one_object_a_line) {
   put("x", "12345");
   put("y", "1");
-  const Ran ran = run({"ls", "--json", "--long", "--sort", "size"});
+  const Ran ran = run({"ls", "--local", "--json", "--long", "--sort", "size"});
   const size_t first_end = ran.out.find('\n');
   EXPECT_EQ(Json::parse(ran.out.substr(0, first_end))["id"], id_text(id_of("y")));
   const Json second = Json::parse(ran.out.substr(first_end));
@@ -333,7 +357,7 @@ TEST_F(Commands, ls_in_json_is_one_object_a_line) {
 TEST_F(Commands, ls_long_leaves_out_what_went_meanwhile) {
   put("x", "1");
   store().fail_next["obj_stat"] = OBJ_ENOTFOUND;
-  const Ran ran = run({"ls", "--long", "--json"});
+  const Ran ran = run({"ls", "--local", "--long", "--json"});
   EXPECT_EQ(ran.exit_code, 0);
   EXPECT_EQ(ran.out, "");
 }
@@ -380,6 +404,20 @@ TEST_F(Commands, rm_by_prefix_says_how_many_it_deleted_also_after_a_failure) {
   EXPECT_EQ(ran.exit_code, 1);
   EXPECT_EQ(ran.out, "deleted 2 objects\n");
   EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":1}\n");
+}
+
+TEST_F(Commands, rm_by_prefix_fails_if_objects_may_stay_unless_it_is_partial) {
+  put("a/1", "1");
+  store().gaps = OBJ_GAP_UNKNOWN;
+  const Ran ran = run({"rm", "--prefix", "a/"});
+  EXPECT_EQ(ran.exit_code, 1);
+  EXPECT_EQ(ran.out, "deleted 1 object\n");
+  EXPECT_TRUE(ran.error.contains("objects may stay: a gap; --partial")) << ran.error;
+  const Ran partial = run({"rm", "--prefix", "a/", "--partial"});
+  EXPECT_EQ(partial.exit_code, 0);
+  EXPECT_TRUE(partial.error.contains("objects may stay")) << partial.error;
+  store().gaps = OBJ_GAP_CRASH;
+  EXPECT_EQ(run({"rm", "--prefix", "a/"}).exit_code, 0);
 }
 
 TEST_F(Commands, rm_names_the_object_that_failed_and_deletes_the_others) {

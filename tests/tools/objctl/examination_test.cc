@@ -434,8 +434,12 @@ TEST(Examination, each_trouble_of_the_cluster_is_one_finding) {
          [](ClusterFact& cluster) { cluster.lost_objects = 3; });
   expect("warning  replicas", "4 objects",
          [](ClusterFact& cluster) { cluster.under_replicated_objects = 4; });
-  expect("warning  withheld", "5 objects",
-         [](ClusterFact& cluster) { cluster.withheld_objects = 5; });
+  expect("warning  withheld",
+         "node 7 withholds 5 objects, such as a, b:", [](ClusterFact& cluster) {
+           cluster.node = 7;
+           cluster.withheld_objects = 5;
+           cluster.withheld_examples = "a, b";
+         });
   expect("warning  direct", "node 7", [](ClusterFact& cluster) {
     cluster.direct = {.refused = 1, .trouble = "no connection to node 7"};
   });

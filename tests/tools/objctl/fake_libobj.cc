@@ -330,7 +330,7 @@ int obj_describe_item(obj_client*, const obj_id* id, uint32_t, obj_item* item) {
 }
 
 // One object a call, too; those in storage last.
-int obj_list_items(obj_client*, const char*, const char*, uint32_t, obj_cursor* cursor,
+int obj_list_items(obj_client*, const char*, const char*, uint32_t flags, obj_cursor* cursor,
                    obj_item* items, size_t, size_t* count) {
   if (const int status = planned("obj_list")) return status;
   std::vector<obj_entry> all;
@@ -342,6 +342,7 @@ int obj_list_items(obj_client*, const char*, const char*, uint32_t, obj_cursor* 
     items[*count] = {};
     items[(*count)++].entry = all[next++];
   }
+  cursor->private_[1] = (flags & OBJ_CLUSTER) != 0 ? store().gaps : 0;
   cursor->done = next >= all.size() ? 1 : 0;
   return OBJ_OK;
 }
@@ -352,6 +353,7 @@ int obj_delete_prefix(obj_client*, const char* prefix, uint32_t, obj_cursor* cur
   auto& objects = store().objects;
   const auto found = std::ranges::find_if(
       objects, [&](const auto& entry) { return entry.second.name.starts_with(prefix); });
+  cursor->private_[1] = store().gaps;
   cursor->done = found == objects.end() ? 1 : 0;
   *deleted = 1 - cursor->done;
   if (found != objects.end()) objects.erase(found);
@@ -402,13 +404,14 @@ int obj_push(obj_client*, const obj_id* id, uint32_t node) {
 }
 
 int obj_drain_start(obj_client*) { return planned("obj_drain_start"); }
-int obj_drain_start_with(obj_client*, uint32_t) { return planned("obj_drain_start_with"); }
 int obj_drain_wait(obj_client*, int32_t) { return planned("obj_drain_wait"); }
 int obj_restart(obj_client*, int32_t) { return planned("obj_restart"); }
 int obj_forget_node(obj_client*, uint32_t) { return planned("obj_forget_node"); }
 int obj_forget_gaps(obj_client*) { return planned("obj_forget_gaps"); }
-uint32_t obj_list_gaps(const obj_cursor*) { return 0; }
-const char* obj_gap_text(uint32_t) { return ""; }
+uint32_t obj_list_gaps(const obj_cursor* cursor) {
+  return static_cast<uint32_t>(cursor->private_[1]);
+}
+const char* obj_gap_text(uint32_t) { return "a gap"; }
 int obj_outcome_unknown(void) { return 0; }
 int obj_cancel(obj_client*, obj_request*) { return OBJ_OK; }
 int obj_lookup_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,

@@ -43,6 +43,7 @@ struct Store {
   std::set<std::string> spilled;                  // ids
   std::vector<obj_info> stored;                   // what only storage has
   std::map<std::string, int32_t> restored;        // id -> timeout_ms
+  uint32_t gaps = 0;  // of each listing with OBJ_CLUSTER, and of each delete by prefix
   bool daemon_is_absent = false;
   std::map<std::string, int> fail_next;  // call -> status, e.g. {"obj_seal", OBJ_ENOTFOUND}
   int sessions_open = 0;

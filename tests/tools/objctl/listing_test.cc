@@ -97,14 +97,14 @@ TEST(ListingRow, tells_everything_when_long) {
 
 TEST(ListingRow, ends_with_options_and_name) {
   Listed info = info_of(0xab, 1536);
-  info.put = {OBJ_PUT_KEEP | OBJ_PUT_EXCLUSIVE, 2, 59'001, "my job", "model-7"};
+  info.put = {OBJ_PUT_KEEP | OBJ_PUT_DURABLE, 2, 59'001, "my job", "model-7"};
   info.copies = 3;
   EXPECT_EQ(listing_row(info, {.is_cluster = true}).substr(46),
-            "sealed         3  keep,exclusive,replicas=2,ttl=60s,scope='my job'  model-7\n");
+            "sealed         3  durable,replicas=2,ttl=60s,scope='my job'  model-7\n");
   EXPECT_TRUE(
       json_line(listing_fields(info, {.is_cluster = true}))
           .ends_with(
-              R"("copies":3,"name":"model-7","retention":"keep","exclusive":true,"replicas":2,)"
+              R"("copies":3,"name":"model-7","retention":"keep","durable":true,"replicas":2,)"
               R"("ttl_s":59.001,"scope":"my job"})"
               "\n"));
 }

@@ -76,7 +76,7 @@ Reply reply_to(const CLI::ParseError& stop, const CLI::App& app, bool as_json) {
 }
 
 // CLI11 takes the next argument for the value of `--scope=`. With an unset variable,
-// `--scope=$JOB --keep` would then lose its --keep.
+// `--scope=$JOB --cache` would then lose its --cache.
 std::vector<std::string> with_empty_values(const std::vector<std::string>& arguments) {
   constexpr std::array<std::string_view, 6> kTextOptions = {
       "--after=", "--metadata=", "--name=", "--owner=", "--prefix=", "--scope="};

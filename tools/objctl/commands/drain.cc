@@ -21,7 +21,6 @@ namespace {
 struct DrainOptions {
   bool cancel = false;
   bool no_progress = false;
-  bool evict = false;
 };
 
 struct ForgetOptions {
@@ -147,7 +146,7 @@ Outcome<int> run_drain(const DrainOptions& options, const GlobalOptions& global)
     return kExitOk;
   }
   const Interruption interruption;
-  const int status = obj_drain_start_with(session.get(), options.evict ? OBJ_DRAIN_EVICT : 0);
+  const int status = obj_drain_start(session.get());
   if (status != OBJ_OK) return library_failure(status, kDrain);
   OBJ_DO(await_drain(session, options, global));
   return report_drained(session, global);
@@ -191,12 +190,10 @@ void add_drain_commands(CommandTable& table) {
       table.add({"drain", "Hand this node's objects to other nodes; returns when it can be stopped",
                  "  objctl drain && systemctl stop objd\n  objctl drain --cancel\n"},
                 run_drain);
-  CLI::Option* const cancel = drain.app.add_flag(
-      "--cancel", drain.options.cancel, "End the drain, so that the node takes puts again");
-  drain.app
-      .add_flag("--evict", drain.options.evict,
-                "Let the other nodes drop objects that are not kept")
-      ->excludes(cancel);
+  drain.app.add_flag("--cancel", drain.options.cancel,
+                     "End the drain, so that the node takes puts again");
+  // The other nodes always drop cache objects for room, so the help leaves this out.
+  drain.app.add_flag("--evict")->group("");
   add_no_progress(drain.app, drain.options.no_progress);
 
   const auto forget = table.add({"forget", "Remove a dead node from the cluster",

@@ -54,12 +54,11 @@ PutOptions FolderWriter::options_for(const StoredFile& old) const {
   PutOptions each = options_;
   each.object = old.object;
   each.name = name_in(old.object);
-  each.keep = !each.cache;  // or a large folder would evict its own files
   // A comparison would wait for the silent node, and fail once that is lost.
   if (old.state == OBJ_STATE_MISSING && each.replace) return each;
-  const uint64_t version = old.is_gone() ? 0 : old.version;
-  each.exclusive = each.exclusive && version == 0;
-  if (!each.exclusive) each.if_version = version;
+  // A plain put fails if the name is taken meanwhile. Unlike a comparison, it can end a loss.
+  each.replace = false;
+  if (!old.is_gone() && old.version != 0) each.if_version = old.version;
   return each;
 }
 
@@ -138,7 +137,6 @@ Outcome<void> FolderWriter::put_in_parts(PutOptions options, const std::string& 
   file = {old.object, 0, {.size_bytes = size_bytes, .part_bytes = part_bytes}, options.scope};
   PutOptions part;
   part.scope = file.scope;
-  part.keep = part.visible = true;
   part.replicas = options_.replicas;
   part.durable = options_.durable;
   for (uint64_t offset = 0; offset < size_bytes; offset += part_bytes) {

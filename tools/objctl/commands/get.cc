@@ -135,7 +135,8 @@ GlobalOptions with_time_left(GlobalOptions global, std::chrono::steady_clock::ti
 
 Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options,
                                std::optional<int32_t> timeout_ms) {
-  const uint32_t flags = options.if_exists ? OBJ_RANGE_NO_WAIT : 0;
+  constexpr uint32_t kIfExists = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+  const uint32_t flags = options.if_exists ? kIfExists : 0;
   Outcome<RangeBytes> read = read_ranges(session, options, timeout_ms.value_or(0), flags);
   if (read.has_value() || timeout_ms) return read;
   const int status = read.error().status;
@@ -145,7 +146,7 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
     return std::unexpected(Failure{OBJ_ENOTFOUND, read.error().what,
                                    "no node has it; with --timeout, objctl waits for a put"});
   }
-  return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
+  return read_ranges(session, options, OBJ_FOREVER, kIfExists);
 }
 
 Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOptions& options,
@@ -233,6 +234,10 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
     const StoredFiles files(session, global);
     OBJ_TRY(const StoredFile file, files.find(options.object));
     if (file.exists()) return deliver(files, file, options, global);
+    if (file.is_gone()) {
+      return std::unexpected(
+          Failure{OBJ_ELOST, "get " + options.object.spelling, "the file was lost with its node"});
+    }
     return std::unexpected(
         Failure{OBJ_ENOTFOUND, "get " + options.object.spelling, "the file was removed"});
   }

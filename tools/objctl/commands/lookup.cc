@@ -21,9 +21,9 @@ constexpr size_t kLookupOperations = 64;
 
 std::string presence_line(const ObjectName& object, const obj_presence& found, uint64_t version,
                           bool as_json) {
-  constexpr std::array<const char*, 8> kPlaces = {
-      "unknown",       "nowhere",       "creating",       "local memory",
-      "local storage", "remote memory", "remote storage", "shared storage"};
+  constexpr std::array<const char*, 9> kPlaces = {
+      "unknown",       "nowhere",        "creating",       "local memory", "local storage",
+      "remote memory", "remote storage", "shared storage", "lost"};
   const char* const place = kPlaces.at(found.place);
   const bool is_present = found.status == OBJ_OK;
   const bool is_known = is_present || found.status == OBJ_ENOTFOUND;
@@ -35,7 +35,7 @@ std::string presence_line(const ObjectName& object, const obj_presence& found, u
                       {"metadata_bytes", found.metadata_bytes},
                       {"version", version}});
   }
-  if (!is_present) return id_text(object.id) + (is_known ? "  absent\n" : "  unknown\n");
+  if (!is_present) return id_text(object.id) + "  " + (is_known ? "absent" : place) + "\n";
   return id_text(object.id) + "  present  " + std::to_string(found.data_bytes) + "  " + place +
          "\n";
 }

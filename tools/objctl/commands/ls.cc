@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/ls.cc -- `objctl ls`: the objects on this node, or in the cluster.
+// tools/objctl/commands/ls.cc -- `objctl ls`: the objects of the cluster, or of this node.
 #include <algorithm>
 #include <map>
 #include <span>
@@ -21,6 +21,10 @@ constexpr size_t kWriteBytes = size_t{1} << 18;
 constexpr size_t kPageEntries = 1024;
 // One long scope must not widen every row.
 constexpr size_t kOptionsWidthMax = 48;
+
+std::string gap_sentence(uint32_t gaps) {
+  return std::string("the list may be incomplete: ") + obj_gap_text(gaps);
+}
 
 // Prints a listing in one or several parts, up to its limit.
 class Lister {
@@ -55,8 +59,7 @@ class Lister {
     sort_listing(found_, order);
     OBJ_DO(show());
     const uint32_t gaps = obj_list_gaps(&cursor);
-    if (gaps != 0)
-      warn("ls", std::string("the list may be incomplete: ") + obj_gap_text(gaps), global_);
+    if (gaps != 0) warn("ls", gap_sentence(gaps), global_);
     return {};
   }
 
@@ -73,6 +76,10 @@ class Lister {
         options_.delimiter ? options_.delimiter->c_str() : nullptr, flags(), &cursor, page_.data(),
         page_.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "ls");
+    if (const uint32_t gaps = obj_list_gaps(&cursor); gaps != 0 && !options_.is_partial) {
+      return std::unexpected(
+          Failure{OBJ_EUNAVAILABLE, "ls", gap_sentence(gaps) + "; --partial lists what is known"});
+    }
     for (const obj_item& item : std::span(page_).first(count)) {
       const obj_entry& entry = item.entry;
       if (!options_.filter.admits(entry.info)) continue;
@@ -144,6 +151,7 @@ Problem finish_ls(LsOptions& options) {
                                            {"none", Key::kNone}};
   if (!options.after.empty() || options.delimiter)
     options.name_prefix = options.name_prefix.value_or("");
+  options.columns.is_cluster = !options.is_local;
   const bool is_about_names = options.name_prefix || options.columns.is_cluster;
   const Key usual = is_about_names ? Key::kName : Key::kId;
   options.order.key = options.sort_text.empty() ? usual : keys.at(options.sort_text);
@@ -158,11 +166,12 @@ Problem finish_ls(LsOptions& options) {
 
 void add_ls_command(CommandTable& table) {
   const auto [app, options] =
-      table.add({"ls", "List the objects on this node or in the cluster",
+      table.add({"ls", "List the objects of the cluster, or of this node",
                  "  objctl ls --sort size --reverse --limit 20\n"
-                 "  objctl ls --cluster --prefix run-7/ --limit 100\n"
+                 "  objctl ls --prefix run-7/ --limit 100\n"
                  "  objctl ls --prefix run-7/ --delimiter /\n"
-                 "  objctl ls --cluster --lost\n"
+                 "  objctl ls --lost\n"
+                 "  objctl ls --local --long\n"
                  "  objctl ls --quiet --state sealed --min-size 1G | xargs -r objctl rm\n"},
                 run_ls, finish_ls);
   app.add_option("PREFIX", options.filter.id_prefix,
@@ -170,12 +179,15 @@ void add_ls_command(CommandTable& table) {
       ->check(is_hex())
       ->type_name("");
   ListingColumns& columns = options.columns;
-  app.add_flag("--cluster", columns.is_cluster, "The objects of all nodes");
+  app.add_flag("--local", options.is_local, "Only the objects and copies on this node");
+  app.add_flag("--cluster")->description("The objects of all nodes, which is the default")->excludes("--local");
+  app.add_flag("--partial", options.is_partial,
+               "Warn instead of failing if objects may be left out");
   app.add_flag("--lost", columns.is_lost, "The kept objects that have no copy left")
-      ->needs("--cluster");
+      ->excludes("--local");
   app.add_flag("--under-replicated", options.is_under_replicated,
                "Only objects with fewer replicas than their puts asked for")
-      ->needs("--cluster")
+      ->excludes("--local")
       ->excludes("--lost");
   add_text(app, "--prefix", options.name_prefix, "Only names that begin with this text")
       ->check(fits_name())
@@ -188,12 +200,13 @@ void add_ls_command(CommandTable& table) {
       ->check(fits_name())
       ->excludes("--lost")
       ->type_name("TEXT");
-  app.add_flag("-l,--long", columns.is_long, "All that is known, with pins and views");
+  app.add_flag("-l,--long", columns.is_long,
+               "All that is known; with --local, also pins and views");
   app.add_flag("-b,--bytes", columns.exact_sizes, "Exact sizes");
   app.add_flag("-q,--quiet", columns.ids_only, "Only the ids");
   app.add_option("--state", options.state_texts,
-                 "Only creating, sealed, evicting or spilled ones; a list with commas")
-      ->transform(obj::choice_argument({"creating", "sealed", "evicting", "spilled"}))
+                 "Only creating, sealed, evicting, spilled or lost ones; a list with commas")
+      ->transform(obj::choice_argument({"creating", "sealed", "evicting", "spilled", "lost"}))
       ->delimiter(',')
       ->allow_extra_args(false)  // what follows is the prefix
       ->type_name("STATE");

@@ -173,9 +173,10 @@ void add_object_commands(CommandTable& table) {
       {"unpin", "End the pins of an owner", "  objctl unpin name:model-7 --owner serving\n"},
       run_unpin));
 
-  table.add_for_objects({"contains", "Tell whether objects are here; exit code 1 if one is not",
-                         "  objctl contains name:model-7 || objctl put model.bin --name model-7\n"},
-                        run_contains);
+  table.add_for_objects(
+      {"contains", "Tell whether objects are on this node; exit code 1 if one is not",
+       "  objctl contains name:model-7 || objctl prefetch name:model-7\n"},
+      run_contains);
 
   const auto wait =
       table.add({"wait", "Wait until objects are here; prints the ids of those that are",

@@ -27,9 +27,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr int32_t kTimeoutMs = 10000;  // for room
-// Replicas get this long, and the time that their bytes take at 10 MB/s.
-constexpr uint64_t kReplicasTimeoutMs = 30000;
+// Replicas also get the time that their bytes take at 10 MB/s.
 constexpr uint64_t kSlowBytesPerMs = 10000;
 
 Outcome<void> put_input(ObjectWriter& writer, PutOptions options, const ObjectName& object,
@@ -146,17 +144,14 @@ uint64_t size_bytes_max(const Session& session) {
 
 int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
   const uint32_t transfers = options.replicas - 1 + (options.durable ? 1 : 0);
-  if (transfers == 0) return kTimeoutMs;
   const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * transfers;
-  return static_cast<int32_t>(std::min<uint64_t>(kReplicasTimeoutMs + copy_ms, INT32_MAX));
+  return static_cast<int32_t>(std::min<uint64_t>(kPutTimeoutMs + copy_ms, INT32_MAX));
 }
 
 obj_put_options library_options(const PutOptions& options) {
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
-              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0) |
-              (options.durable ? OBJ_PUT_DURABLE : 0) | (options.replace ? OBJ_PUT_REPLACE : 0) |
-              (options.visible ? OBJ_PUT_VISIBLE : 0) |
+  how.flags = (options.cache ? OBJ_PUT_CACHE : 0) | (options.durable ? OBJ_PUT_DURABLE : 0) |
+              (options.replace ? OBJ_PUT_REPLACE : 0) |
               (options.if_version ? OBJ_PUT_IF_VERSION : 0);
   how.if_version = options.if_version.value_or(0);
   how.replicas = options.replicas;
@@ -169,29 +164,29 @@ obj_put_options library_options(const PutOptions& options) {
 void add_put_options(CLI::App& app, PutOptions& options) {
   app.add_option("--metadata", options.metadata, "Text to keep beside the data, or @FILE")
       ->type_name("TEXT|@FILE");
-  CLI::Option* const keep = app.add_flag("--keep", options.keep, "Never drop it to make room");
-  app.add_flag("--cache", options.cache, "Drop it first, and from storage too when that is full")
-      ->excludes(keep);
+  app.add_flag("--cache", options.cache, "Let objd drop it when memory or storage is full");
   app.add_option("--scope", options.scope, "Free it when this scope ends")
       ->check(is_not_empty())
       ->type_name("NAME");
   app.add_option("--ttl", options.ttl_s, "Free it after this time")
       ->check(is_duration())
       ->type_name("SECONDS");
-  app.add_flag("--exclusive", options.exclusive, "Fail if any node has an object of this id");
   app.add_option("--replicas", options.replicas, "Return when so many nodes keep it")
       ->transform(is_replica_count())
       ->type_name("N");
   app.add_flag("--durable", options.durable, "Return when each replica is in storage");
   app.add_flag("--replace", options.replace, "Take the place of the object with this id");
-  app.add_flag("--visible", options.visible, "Return when a lookup on any node finds it");
+  // These describe every put, so the help leaves them out.
+  app.add_flag("--keep", options.says_keep)->group("");
+  app.add_flag("--exclusive", options.says_exclusive)->group("");
+  app.add_flag("--visible")->group("");
 }
 
 Problem check_put_options(const PutOptions& options) {
-  if (options.cache && options.replicas > 1)
-    return "--cache excludes --replicas above 1, which implies --keep";
-  if (options.cache && options.durable) return "--cache excludes --durable, which implies --keep";
-  if (options.exclusive && (options.replace || options.if_version))
+  if (options.cache && options.replicas > 1) return "--cache excludes --replicas above 1";
+  if (options.cache && options.durable) return "--cache excludes --durable";
+  if (options.cache && options.says_keep) return "--cache excludes --keep";
+  if (options.says_exclusive && (options.replace || options.if_version))
     return "--exclusive excludes --replace and --if-version";
   return {};
 }
@@ -199,7 +194,7 @@ Problem check_put_options(const PutOptions& options) {
 void add_put_command(CommandTable& table) {
   const auto [app, options] =
       table.add({"put", "Store a file as an object, or a folder; prints its id",
-                 "  objctl put model.bin --name model-7 --keep\n"
+                 "  objctl put model.bin --name model-7\n"
                  "  objctl put ./bert --name models/bert --delete\n"
                  "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n"},
                 run_put, finish_put);

@@ -19,16 +19,16 @@ struct PutOptions {
   bool no_progress = false;
   std::string name{};   // to store with the object; empty: none
   std::string scope{};  // empty: $OBJD_SCOPE, if that is set
-  bool keep = false;
   bool cache = false;
-  bool exclusive = false;
   uint32_t replicas = 1;
   bool durable = false;
   double ttl_s = 0;  // 0: none
   bool replace = false;
-  bool visible = false;
   std::optional<uint64_t> if_version{};  // 0: there must be no object
   bool removes_others = false;           // --delete
+  // Every put is kept and exclusive, so these two can only contradict other options.
+  bool says_keep = false;
+  bool says_exclusive = false;
 };
 
 // Puts objects that are filled in place. Its end aborts the object of a put that has failed.

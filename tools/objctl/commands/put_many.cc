@@ -171,7 +171,7 @@ Problem finish_put_many(PutManyOptions& options) { return check_put_options(opti
 void add_put_many_command(CommandTable& table) {
   const auto [app, options] =
       table.add({"put-many", "Store a batch of objects, each from one or more files",
-                 "  find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many - --keep\n"
+                 "  find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many -\n"
                  "  echo name:model-7 header.bin weights.bin | objctl put-many -\n"},
                 run_put_many, finish_put_many);
   add_list(app, options.list, "ID FILE...");

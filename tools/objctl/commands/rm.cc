@@ -21,23 +21,29 @@ struct RmOptions {
   std::vector<ObjectName> objects;
   std::optional<std::string> name_prefix{};  // instead of `objects`
   bool force = false;
+  bool is_partial = false;  // objects that may stay are no failure
 };
 
 // The marks go last, so that no reader takes what a failure leaves for a whole folder.
 class PrefixRemoval {
  public:
   PrefixRemoval(const Session& session, std::string prefix, const GlobalOptions& global)
-      : files_(session, global), prefix_(std::move(prefix)), global_(global) {}
+      : files_(session, global), prefix_(std::move(prefix)) {}
 
   Outcome<void> run() {
     const Interruption interruption;
-    OBJ_DO(files_.for_each(prefix_, [this](const obj_item& item) { return take(item); }));
+    const auto take_item = [this](const obj_item& item) { return take(item); };
+    OBJ_TRY(const uint32_t gaps, files_.for_each(prefix_, take_item));
+    // Only the objects that go now show this gap, so the second listing would miss it.
+    gaps_ = gaps & OBJ_GAP_AWAY;
     OBJ_DO(flush());
     OBJ_DO(files_.free_parts(gone_));
     return remove_rest();
   }
 
   [[nodiscard]] uint64_t deleted() const { return deleted_ - std::min(deleted_, marks_); }
+  // Why objects may have stayed: OBJ_GAP_ bits, or 0.
+  [[nodiscard]] uint32_t gaps() const { return gaps_; }
 
  private:
   Outcome<bool> take(const obj_item& item) {
@@ -96,19 +102,18 @@ class PrefixRemoval {
       marks_ = std::min(marks_found_, deleted_ - before);
       if (status != OBJ_OK) return library_failure(status, what_);
     }
-    const uint32_t gaps = obj_list_gaps(&cursor) & (OBJ_GAP_UNKNOWN | OBJ_GAP_UNFLUSHED);
-    if (gaps != 0) warn(what_, std::string("objects may stay: ") + obj_gap_text(gaps), global_);
+    gaps_ |= obj_list_gaps(&cursor) & ~OBJ_GAP_CRASH;  // what a crash has taken needs no delete
     return {};
   }
 
   const StoredFiles files_;
   const std::string prefix_;
-  const GlobalOptions& global_;
   const std::string what_ = "rm --prefix " + prefix_;
   const std::string folder_ = prefix_.ends_with('/') ? prefix_ : prefix_ + "/";
   bool has_begun_ = false;
   std::vector<obj_id> ids_;
   std::vector<StoredFile> gone_;
+  uint32_t gaps_ = 0;
   uint64_t deleted_ = 0;
   uint64_t marks_found_ = 0;
   uint64_t marks_ = 0;  // among those deleted
@@ -129,7 +134,8 @@ Failure folder_stays(const std::string& what, const std::string& prefix) {
 }
 
 // It says how many it deleted, also if it could not finish.
-Outcome<int> remove_by_prefix(const std::string& prefix, const GlobalOptions& global) {
+Outcome<int> remove_by_prefix(const RmOptions& options, const GlobalOptions& global) {
+  const std::string& prefix = *options.name_prefix;
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
   PrefixRemoval removal(session, prefix, global);
   const Outcome<void> finished = removal.run();
@@ -138,10 +144,17 @@ Outcome<int> remove_by_prefix(const std::string& prefix, const GlobalOptions& gl
                            : "deleted " + std::to_string(total) +
                                  (total == 1 ? " object\n" : " objects\n")));
   OBJ_DO(finished);
+  const std::string what = "rm --prefix " + prefix;
+  if (removal.gaps() != 0) {
+    const std::string cause = std::string("objects may stay: ") + obj_gap_text(removal.gaps());
+    if (!options.is_partial)
+      return std::unexpected(Failure{OBJ_EUNAVAILABLE, what, cause + "; --partial accepts that"});
+    warn(what, cause, global);
+  }
   if (total > 0 || collapsed_prefix(prefix).starts_with(prefix)) return kExitOk;
   const std::string folder = folder_meant({session, global}, prefix);
   if (folder.empty()) return kExitOk;
-  return std::unexpected(folder_stays("rm --prefix " + prefix, folder));
+  return std::unexpected(folder_stays(what, folder));
 }
 
 // libobj gives the cause of the first failure only. Returns the worst exit code.
@@ -197,7 +210,7 @@ int check_folders(const StoredFiles& files, std::span<const ObjectName> objects,
 }
 
 Outcome<int> run_rm(const RmOptions& options, const GlobalOptions& global) {
-  if (options.name_prefix) return remove_by_prefix(*options.name_prefix, global);
+  if (options.name_prefix) return remove_by_prefix(options, global);
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
   const StoredFiles files(session, global);
   const std::vector<ObjectName> folders = may_be_folders(files, options.objects);
@@ -229,6 +242,9 @@ void add_rm_command(CommandTable& table) {
   rm.app
       .add_flag("--force", rm.options.force,
                 "Allow an empty prefix, which deletes every named object")
+      ->needs(prefix);
+  rm.app
+      .add_flag("--partial", rm.options.is_partial, "Warn instead of failing if objects may stay")
       ->needs(prefix);
 }
 

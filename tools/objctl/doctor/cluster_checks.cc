@@ -10,7 +10,7 @@ namespace objctl {
 namespace {
 
 Finding leader_finding(const ClusterFact& cluster) {
-  constexpr const char* kEffect = "deletes, scopes, and exclusive and replicated puts fail";
+  constexpr const char* kEffect = "puts, deletes and scopes fail";
   if (cluster.leader.empty()) {
     return {"leader", Verdict::kProblem,
             fmt::format("objd reaches no leader, so {}: {}", kEffect, cluster.leader_error),
@@ -46,6 +46,18 @@ Finding gap_finding(const GapFact& gap) {
                       gap.folders.empty() ? "any older folder" : gap.folders),
           gap.is_away ? "objctl forget --gaps   # if it is gone for good; else start its objd"
                       : "objctl forget --gaps   # after you have put them again with --delete"};
+}
+
+Finding withheld_finding(const ClusterFact& cluster) {
+  std::string says = fmt::format("node {} withholds {}", cluster.node,
+                                 counted(cluster.withheld_objects, "object", "objects"));
+  if (!cluster.withheld_examples.empty()) says += ", such as " + cluster.withheld_examples;
+  return {"withheld", Verdict::kWarning,
+          says +
+              ": another put has taken the name, or the object may have been deleted while this "
+              "node was away",
+          "objctl lookup name:NAME   # if present, start this node alone to read its own value, or "
+          "delete both with objctl rm; else set unconfirmed_objects = serve or drop, and reload"};
 }
 
 void add_etcd_findings(const EtcdFact& etcd, std::vector<Finding>& findings) {
@@ -135,31 +147,17 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
     findings.push_back(
         {"losses", Verdict::kProblem,
          "the cluster has lost " + counted(cluster.lost_objects, "kept object", "kept objects"),
-         "objctl ls --cluster --lost   # then put them again, or delete them"});
+         "objctl ls --lost   # then put them again, or delete them"});
   }
   for (const GapFact& gap : cluster.gaps) findings.push_back(gap_finding(gap));
   if (cluster.under_replicated_objects > 0) {
-    findings.push_back(
-        {"replicas", Verdict::kWarning,
-         fmt::format("replicas of {} are missing, and objd is repairing {}",
-                     counted(cluster.under_replicated_objects, "object", "objects"),
-                     grouped(cluster.repairs)),
-         "objctl ls --cluster --under-replicated   # if they stay: add a node, or make room"});
+    findings.push_back({"replicas", Verdict::kWarning,
+                        fmt::format("replicas of {} are missing, and objd is repairing {}",
+                                    counted(cluster.under_replicated_objects, "object", "objects"),
+                                    grouped(cluster.repairs)),
+                        "objctl ls --under-replicated   # if they stay: add a node, or make room"});
   }
-  if (cluster.names_with_two_puts > 0) {
-    findings.push_back({"two puts", Verdict::kWarning,
-                        fmt::format("nodes read different puts of {}, such as {}",
-                                    counted(cluster.names_with_two_puts, "name", "names"),
-                                    cluster.two_puts_examples),
-                        "objctl put FILE --name NAME --replace   # unless their bytes are equal"});
-  }
-  if (cluster.withheld_objects > 0) {
-    findings.push_back({"withheld", Verdict::kWarning,
-                        "this node withholds " +
-                            counted(cluster.withheld_objects, "object", "objects") +
-                            " that may have been deleted while it was away",
-                        "unconfirmed_objects = serve   # or drop, in objd.conf; then reload objd"});
-  }
+  if (cluster.withheld_objects > 0) findings.push_back(withheld_finding(cluster));
   return findings;
 }
 

@@ -23,6 +23,7 @@
 #include "base/host_port.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/term/printable.hh"
 
 namespace objctl {
 namespace {
@@ -187,8 +188,7 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
       .lost_objects = count(field(cluster, "lost_objects")),
       .under_replicated_objects = count(field(cluster, "replicas", "under_replicated_objects")),
       .repairs = count(field(cluster, "replicas", "repairs")),
-      .names_with_two_puts = count(field(cluster, "replicas", "names_with_two_puts")),
-      .two_puts_examples = text(field(cluster, "replicas", "two_puts_examples")),
+      .node = count(field(cluster, "node")),
       .withheld_objects = count(field(cluster, "withheld_objects")),
       .etcd = {.members = count(field(cluster, "etcd", "members")),
                .down_urls = text(field(cluster, "etcd", "down_urls")),
@@ -207,6 +207,9 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
                    .sent_by_ucx = count(field(field(cluster, "messages"), "sent", "ucx")),
                    .fallen_back = count(field(cluster, "messages", "fallen_back")),
                    .trouble = text(field(cluster, "messages", "trouble"))}};
+  std::string& examples = facts.cluster->withheld_examples;
+  for (const Json& name : field(cluster, "withheld_examples"))
+    examples += (examples.empty() ? "" : ", ") + quoted_name(text(name));
   for (const Json& gap : field(cluster, "gaps")) {
     if (field(gap, "since").is_null()) continue;  // the leader still waits for that node
     std::string folders;

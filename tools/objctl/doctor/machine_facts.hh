@@ -109,9 +109,9 @@ struct ClusterFact {
   uint64_t lost_objects = 0;
   uint64_t under_replicated_objects = 0;
   uint64_t repairs = 0;
-  uint64_t names_with_two_puts = 0;
-  std::string two_puts_examples{};
-  uint64_t withheld_objects = 0;  // on this node
+  uint64_t node = 0;                // the number of this one
+  uint64_t withheld_objects = 0;    // on this node
+  std::string withheld_examples{};  // their names, fit to print
   EtcdFact etcd{};
   DirectFact direct{};
   MessageFact messages{};

@@ -54,7 +54,7 @@ bool MarkedPaths::has_all_of(const MarkedPaths& other) const {
 Outcome<void> MarkedPaths::put(const StoredFiles& files, const ObjectName& mark,
                                obj_put_options how) const {
   const std::string name(name_in(mark));
-  how.flags = (how.flags & OBJ_PUT_DURABLE) | OBJ_PUT_VISIBLE;
+  how.flags &= OBJ_PUT_DURABLE;
   how.if_version = 0;
   how.name = name.c_str();
   std::vector<uint64_t> data = hashes_;

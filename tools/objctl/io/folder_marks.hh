@@ -28,7 +28,7 @@ class MarkedPaths {
 
   [[nodiscard]] bool has(std::string_view name) const;
   [[nodiscard]] bool has_all_of(const MarkedPaths& other) const;
-  // Stores them as that mark, which is kept and visible.
+  // Stores them as that mark, which is never a cache object.
   Outcome<void> put(const StoredFiles& files, const ObjectName& mark, obj_put_options how) const;
 
  private:

@@ -93,7 +93,8 @@ void FolderReader::read_ahead(StoredFolder::const_iterator file, StoredFolder::c
 Outcome<bool> FolderReader::read_copy(const obj_id& id, uint64_t size_bytes, uint64_t version,
                                       const Sink& sink) {
   if (size_bytes < kCopiedBytesMin || size_bytes > room_bytes_) return false;
-  if (files_.probe({"", id}).place < OBJ_PLACE_REMOTE_MEMORY) return false;
+  const obj_presence found = files_.probe({"", id});
+  if (found.status != OBJ_OK || found.place < OBJ_PLACE_REMOTE_MEMORY) return false;
   room_bytes_ -= size_bytes;
   obj_client* const client = files_.client();
   const auto timeout_ms = static_cast<int32_t>(
@@ -126,7 +127,7 @@ Outcome<bool> FolderReader::is_executable(const StoredFile& file) const {
   range.size_bytes = tag.size();
   range.buffer = tag.data();
   obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_METADATA;
+  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS | OBJ_RANGE_METADATA;
   how.is_cancelled = is_interrupted;
   const int status =
       obj_read_ranges(files_.client(), &range, 1, files_.timeout_ms().value_or(OBJ_FOREVER), &how);

@@ -55,8 +55,9 @@ class Searcher {
 
   [[nodiscard]] bool is_object(const obj_presence& found) const {
     if (found.place == OBJ_PLACE_UNKNOWN) return false;
-    const bool is_marker =
-        is_spelled_as_folder() && found.status == OBJ_OK && found.data_bytes == 0;
+    const bool may_be_empty =
+        found.status == OBJ_ELOST || (found.status == OBJ_OK && found.data_bytes == 0);
+    const bool is_marker = is_spelled_as_folder() && may_be_empty;
     return found.place != OBJ_PLACE_NOWHERE && !is_marker;
   }
 
@@ -122,7 +123,7 @@ class Searcher {
   }
 
   [[nodiscard]] std::optional<Failure> find_loss() const {
-    uint32_t gaps = listing_.gaps & ~OBJ_GAP_UNFLUSHED;
+    uint32_t gaps = listing_.gaps;
     for (const auto& [name, file] : listing_.files) {
       if (file.state == OBJ_STATE_MISSING) gaps |= OBJ_GAP_MISSING;
       if (file.state != OBJ_STATE_LOST) continue;

@@ -21,6 +21,9 @@
 
 namespace objctl {
 
+// What a put may take unless --timeout is given. It covers the wait for a node that has died.
+inline constexpr int32_t kPutTimeoutMs = 30'000;
+
 // How long a request that was given `timeout_ms` may go unanswered: 10 s more, as in libobj's own
 // calls. Then objd must be stopped. Nothing: for ever.
 std::optional<std::chrono::milliseconds> patience_for(int32_t timeout_ms);

@@ -13,7 +13,7 @@ namespace {
 static_assert(sizeof(FileManifest) == 32 && std::endian::native == std::endian::little);
 
 constexpr int32_t kFileProbeMs = 1000;
-constexpr int32_t kFileRecordMs = 10000;
+constexpr int32_t kFileLookupMs = 10000;
 constexpr size_t kFilesPerPage = 1024;
 
 }  // namespace
@@ -67,7 +67,8 @@ obj_presence StoredFiles::probe(const ObjectName& object) const {
 Outcome<StoredFile> StoredFiles::find(const ObjectName& object) const {
   obj_item item = {};
   const int status = obj_describe_item(client_, &object.id, OBJ_CLUSTER, &item);
-  if (status == OBJ_ENOTFOUND || status == OBJ_ELOST) return StoredFile{object};
+  if (status == OBJ_ENOTFOUND) return StoredFile{object};
+  if (status == OBJ_ELOST) return StoredFile{.object = object, .state = OBJ_STATE_LOST};
   if (status != OBJ_OK) return library_failure(status, object.spelling);
   return file_of(item.entry.name[0] == '\0' ? object : object_named(item.entry.name), item);
 }
@@ -223,7 +224,7 @@ Outcome<void> StoredFiles::unlink_plain(std::span<const StoredFile> files) const
   FileManifest removed{.state = FileManifest::State::kRemoved};
   const iovec data{&removed, sizeof removed};
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = OBJ_PUT_IF_VERSION | OBJ_PUT_KEEP;
+  how.flags = OBJ_PUT_IF_VERSION;
   how.scope = scope.c_str();
   std::vector options(files.size(), how);
   std::vector<obj_put_entry> entries;
@@ -276,10 +277,11 @@ Outcome<std::vector<uint64_t>> StoredFiles::versions_of(std::span<const StoredFi
   std::vector<obj_presence> found(ids.size());
   std::vector<uint64_t> versions(ids.size());
   if (ids.empty()) return versions;
-  const int status = obj_lookup_with(client_, ids.data(), ids.size(), kFileRecordMs,
+  const int status = obj_lookup_with(client_, ids.data(), ids.size(), kFileLookupMs,
                                      OBJ_LOOKUP_NO_USE, found.data(), versions.data());
-  if (status != OBJ_OK) return library_failure(status, "lookup " + files.front().object.spelling);
-  return versions;
+  const auto is_known = [](const obj_presence& each) { return each.place != OBJ_PLACE_UNKNOWN; };
+  if (std::ranges::all_of(found, is_known)) return versions;
+  return library_failure(status, "lookup " + files.front().object.spelling);
 }
 
 Outcome<void> StoredFiles::erase(std::span<const obj_id> ids, const std::string& what) const {
@@ -302,7 +304,6 @@ Outcome<void> StoredFiles::with_intent(const StoredFile& file,
   // JSON changes a name that is not UTF-8, and such an intent would free the parts of a live file.
   if (Json::parse(text, nullptr, false) != fields) return change();
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = OBJ_PUT_VISIBLE;
   how.scope = holder.c_str();
   OBJ_DO(put_record(object_named(key + "/lease"), {}, how));
   how.scope = "";
@@ -316,11 +317,10 @@ Outcome<void> StoredFiles::with_intent(const StoredFile& file,
 }
 
 Outcome<void> StoredFiles::put_record(const ObjectName& object, iovec data,
-                                      obj_put_options how) const {
-  how.flags |= OBJ_PUT_KEEP;
+                                      const obj_put_options& how) const {
   const obj_put_entry entry = {&object.id, &data, 1, nullptr, 0, &how};
   int status = OBJ_OK;
-  obj_put_many(client_, &entry, 1, timeout_ms_.value_or(kFileRecordMs), &status);
+  obj_put_many(client_, &entry, 1, timeout_ms_.value_or(kPutTimeoutMs), &status);
   if (status != OBJ_OK) return library_failure(status, "put " + object.spelling);
   return {};
 }

@@ -99,10 +99,10 @@ class StoredFiles {
   // Frees the parts of gone files whose names were removed or replaced, unless a rename took them.
   Outcome<void> free_parts(std::span<const StoredFile> gone) const;
 
-  // The versions that these objects have now; 0 stands for none.
+  // The versions that these objects have now; 0 stands for none, and for a lost one.
   Outcome<std::vector<uint64_t>> versions_of(std::span<const StoredFile> files) const;
-  // Puts a small kept object.
-  Outcome<void> put_record(const ObjectName& object, iovec data, obj_put_options how) const;
+  // Puts a small object.
+  Outcome<void> put_record(const ObjectName& object, iovec data, const obj_put_options& how) const;
   Outcome<void> erase(std::span<const obj_id> ids, const std::string& what) const;
 
   obj_client* client() const { return client_; }

@@ -149,8 +149,7 @@ std::string loss_lines(const Json& cluster) {
   };
   return line("nodes_absent", "node", "nodes", "ABSENT: " + absent_nodes_text(cluster)) +
          line("missing_objects", "kept object", "kept objects", "MISSING, and not yet lost") +
-         line("lost_objects", "kept object", "kept objects",
-              "LOST: `objctl ls --cluster --lost` lists them");
+         line("lost_objects", "kept object", "kept objects", "LOST: `objctl ls --lost` lists them");
 }
 
 // Empty while there is nothing to say.
@@ -243,8 +242,8 @@ std::string withheld_lines(const Json& section) {
   const uint64_t withheld = as_count(field(section, "withheld_objects")).value_or(0);
   if (withheld == 0) return "";
   return fmt::format(
-      "          WITHHELD: {} objects may have been deleted while this node was away;\n"
-      "          see unconfirmed_objects in objd.conf(5)\n",
+      "          WITHHELD: {} objects may have been deleted while this node was away,\n"
+      "          or other puts have their names; see `objctl doctor`\n",
       withheld);
 }
 

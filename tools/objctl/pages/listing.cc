@@ -67,8 +67,8 @@ std::string state_text(uint32_t state) {
 }
 
 std::optional<uint32_t> state_from(std::string_view text) {
-  for (const uint32_t state :
-       {OBJ_STATE_CREATING, OBJ_STATE_SEALED, OBJ_STATE_EVICTING, OBJ_STATE_SPILLED}) {
+  for (const uint32_t state : {OBJ_STATE_CREATING, OBJ_STATE_SEALED, OBJ_STATE_EVICTING,
+                               OBJ_STATE_SPILLED, OBJ_STATE_LOST}) {
     if (text == state_text(state)) return state;
   }
   return std::nullopt;
@@ -137,7 +137,7 @@ Json listing_fields(const Listed& info, ListingColumns columns) {
     fields["generation"] = info.generation;
   }
   if (info.version != 0) fields["version"] = info.version;
-  if (columns.is_lost) fields["last_node"] = info.last_node;
+  if (info.state == OBJ_STATE_LOST) fields["last_node"] = info.last_node;
   if (columns.is_long && !columns.is_cluster) {
     fields["views"] = info.views;
     fields["owner_pins"] = info.owner_pins;

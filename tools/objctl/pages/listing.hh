@@ -71,6 +71,8 @@ struct LsOptions {
   std::string after{};  // only greater names
   bool is_under_replicated = false;
   std::optional<std::string> delimiter{};
+  bool is_local = false;
+  bool is_partial = false;  // a list with gaps is no failure
 
   // As typed. They are converted into `filter` and `order` after parsing.
   std::vector<std::string> state_texts{};

@@ -169,12 +169,10 @@ constexpr FieldMetric kReceivedFromMetric = {"received_from_bytes",
                                              "objd_cluster_received_from_bytes_total",
                                              "Object bytes received from each other node."};
 
-constexpr std::array<FieldMetric, 8> kReplicaMetrics = {{
+constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
     {"under_replicated_objects", "objd_cluster_replicas_under_replicated_objects",
      "Objects of the whole cluster with fewer copies than their puts asked for."},
     {"repairs", "objd_cluster_replicas_repairs", "Those of them that are being repaired."},
-    {"names_with_two_puts", "objd_cluster_replicas_names_with_two_puts",
-     "Names or ids of the whole cluster of which nodes read different puts."},
     {"taken_for_puts", "objd_cluster_replicas_taken_for_puts_total",
      "Copies that this node took for replicated puts."},
     {"taken_for_repairs", "objd_cluster_replicas_taken_for_repairs_total",
@@ -217,7 +215,7 @@ constexpr std::array<FieldMetric, 14> kClusterMetrics = {{
     {"tombstones", "objd_cluster_tombstones",
      "Deletes that are stored for absent nodes, or for this node's storage."},
     {"withheld_objects", "objd_cluster_withheld_objects",
-     "Objects in memory or storage that are not served, because they may have been deleted."},
+     "Objects that are not served, because they may have been deleted or their names are taken."},
     {"unconfirmed_dropped", "objd_cluster_unconfirmed_dropped_total",
      "Objects that it dropped because they may have been deleted while it was away."},
     {"pulls", "objd_cluster_pulls", "Objects that are being brought here."},

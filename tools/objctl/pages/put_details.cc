@@ -12,7 +12,7 @@
 namespace objctl {
 namespace {
 
-// Null: the default.
+// Null for what is no object, such as a common prefix.
 const char* retention_text(uint32_t flags) {
   if ((flags & OBJ_PUT_KEEP) != 0) return "keep";
   return (flags & OBJ_PUT_CACHE) != 0 ? "cache" : nullptr;
@@ -39,8 +39,7 @@ PutDetails details_of(const obj_item& item) {
 
 std::string options_text(const PutDetails& details) {
   std::vector<std::string> words;
-  if (const char* const retention = retention_text(details.flags)) words.emplace_back(retention);
-  if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) words.emplace_back("exclusive");
+  if ((details.flags & OBJ_PUT_CACHE) != 0) words.emplace_back("cache");
   if ((details.flags & OBJ_PUT_DURABLE) != 0) words.emplace_back("durable");
   if (details.replicas > 1) words.push_back("replicas=" + std::to_string(details.replicas));
   if (details.ttl_ms > 0) words.push_back(fmt::format("ttl={}s", (details.ttl_ms + 999) / 1000));
@@ -52,7 +51,6 @@ std::string options_text(const PutDetails& details) {
 void add_fields(const PutDetails& details, Json& fields) {
   add_text_field("name", details.name, fields);
   if (const char* const retention = retention_text(details.flags)) fields["retention"] = retention;
-  if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) fields["exclusive"] = true;
   if ((details.flags & OBJ_PUT_DURABLE) != 0) fields["durable"] = true;
   if (details.replicas > 1) fields["replicas"] = details.replicas;
   if (details.ttl_ms > 0) fields["ttl_s"] = static_cast<double>(details.ttl_ms) / 1000;

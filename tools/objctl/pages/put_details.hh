@@ -25,10 +25,10 @@ struct PutDetails {
 
 PutDetails details_of(const obj_item& item);
 
-// "keep,replicas=2,ttl=60s,scope=job,owner=alice"; empty for a plain put without an owner.
+// "durable,replicas=2,ttl=60s,scope=job,owner=alice"; empty for a plain put without an owner.
 std::string options_text(const PutDetails& details);
 
-// Adds the fields that differ from those of a plain put.
+// Adds the retention, and the fields that differ from those of a plain put.
 void add_fields(const PutDetails& details, Json& fields);
 
 }  // namespace objctl
