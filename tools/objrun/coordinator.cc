@@ -213,6 +213,7 @@ void Coordinator::run_if_ready() {
     return;
   }
   phase_ = Phase::kRunning;
+  deliveries_.push_back({leader_, {"complete"}});
   tell_all({"go"});
 }
 

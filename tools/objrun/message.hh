@@ -38,6 +38,7 @@
 //     call JOB                   the hosts of a later launch gather; also the answer to launch
 //     begin JOB NUMBER           all of them are ready; NUMBER grows if all have launched anew
 //     forget NODE_ID             to the leading host: that node is no part of the launch
+//     complete                   to the leading host: all daemons have joined its new directory
 //     vacant | taken             all hosts are done; the answer to launch if another came first
 //     rest                       all hosts are idle, but some are held
 //     go                         all hosts are ready; also the answer to busy

@@ -2,6 +2,7 @@
 // tools/objrun/supervisor.cc -- the process that owns a job's daemon on one host.
 #include <fcntl.h>
 #include <linux/mempolicy.h>
+#include <obj/obj.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -277,6 +278,9 @@ class Supervisor {
       if (message->verb == "begin") launch_number_ = message->number(1);
       if (message->verb == "forget") {
         Daemon::forget_node(plan_.socket, message->number(0));
+      } else if (message->verb == "complete") {
+        // Otherwise a new directory would wait for further nodes of the one that it replaces.
+        Daemon::forget_node(plan_.socket, OBJ_UNKNOWN_NODES);
       } else if (message->verb != "start") {
         state_.on_coordinator_message(*message);
       } else if (const auto started = start_daemon(*message); !started) {

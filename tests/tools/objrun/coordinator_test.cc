@@ -30,7 +30,7 @@ class CoordinatorTest : public testing::Test {
 TEST_F(CoordinatorTest, starts_the_directory_first_and_the_ranks_last) {
   arrive();
   EXPECT_EQ(tell(1, {"ready", {"a:1"}}), (Deliveries{{2, {"start", {"2", "a:1"}}}}));
-  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"go"}}, {2, {"go"}}}));
+  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"complete"}}, {1, {"go"}}, {2, {"go"}}}));
 }
 
 TEST_F(CoordinatorTest, stops_only_when_all_hosts_are_idle_at_once) {
@@ -78,7 +78,7 @@ TEST_F(CoordinatorTest, counts_ranks_that_come_after_their_host_is_ready) {
   tell(2, {"more"});
   tell(1, {"ready", {"a:1"}});
   EXPECT_EQ(tell(2, {"ready"}), Deliveries{});
-  EXPECT_EQ(tell(2, {"more"}), (Deliveries{{1, {"go"}}, {2, {"go"}}}));
+  EXPECT_EQ(tell(2, {"more"}), (Deliveries{{1, {"complete"}}, {1, {"go"}}, {2, {"go"}}}));
 }
 
 TEST_F(CoordinatorTest, refuses_one_rank_on_two_hosts) {

@@ -17,12 +17,12 @@ from jobs import SMALL
 from support import wait_until
 
 SAVE = "echo saved | objctl put --no-progress --replicas 2 --name old$rank - > /dev/null; exit 1"
-# Exclusive puts and deletes need a directory that leads.
+# Puts and deletes need a directory that leads.
 RESUME = """get old0; get old1; name=new$rank.$MASTER_PORT
-    echo new | objctl put --no-progress --exclusive --replicas $WORLD_SIZE --name $name - >/dev/null
+    echo new | objctl put --no-progress --replicas $WORLD_SIZE --name $name - >/dev/null
     objctl rm name:$name > /dev/null
     while [ $WORLD_SIZE = 2 ] &&
-        objctl ls --cluster --under-replicated 2>&1 | grep -q -e old -e incomplete; do
+        objctl ls --under-replicated 2>&1 | grep -q -e old -e incomplete; do
         sleep 0.2
     done"""
 RESUMED = "saved\nsaved\nstatus 0\n"
