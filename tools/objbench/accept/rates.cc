@@ -44,7 +44,7 @@ using TicketReader = std::function<Outcome<void>(std::span<const obj_id>, std::s
 Outcome<void> trade_objects(Ring& ring, size_t count, uint64_t size_bytes,
                             const TicketReader& read) {
   const std::vector<obj_id> own = random_ids(count);
-  OBJ_DO(store_reported(ring.client(), own, size_bytes));
+  OBJ_DO(store_marked(ring.client(), own, size_bytes));
   std::vector<obj_ticket> tickets(count);
   nlohmann::json texts;
   for (size_t i = 0; i < count; i++) {

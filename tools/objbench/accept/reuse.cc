@@ -63,11 +63,8 @@ class ReuseTest {
 
   Outcome<void> create(uint32_t round, obj_buffer& object) const {
     const obj_id id = id_of(ring_.rank(), round);
-    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-    options.flags = OBJ_PUT_VISIBLE;
-    return succeeded(
-        obj_create_with(client(), &id, buffer_.size(), 0, ring_.timeout_ms(), &options, &object),
-        "obj_create_with");
+    return succeeded(obj_create(client(), &id, buffer_.size(), 0, ring_.timeout_ms(), &object),
+                     "obj_create");
   }
 
   Outcome<void> write(uint32_t round) {

@@ -17,14 +17,11 @@ constexpr const char* kStopTopic = "stop";
 Outcome<void> put_note(const Client& client, const obj_id& id, const nlohmann::json& note,
                        int32_t timeout_ms) {
   const std::string text = json_text(note);
-  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = OBJ_PUT_KEEP;
-  const int status =
-      obj_put_with(client.get(), &id, text.data(), text.size(), nullptr, 0, timeout_ms, &options);
+  const int status = obj_put(client.get(), &id, text.data(), text.size(), nullptr, 0, timeout_ms);
   if (status == OBJ_EEXISTS) {
     return std::unexpected("accept has run in this job before; give each run an objrun of its own");
   }
-  return succeeded(status, "obj_put_with");
+  return succeeded(status, "obj_put");
 }
 
 std::unexpected<std::string> no_note(uint32_t rank, int32_t timeout_ms, const std::string& cause) {
@@ -52,7 +49,7 @@ Outcome<void> Ring::post(const std::string& topic, const nlohmann::json& note) c
 }
 
 void Ring::stop(const std::string& reason) const {
-  // If this fails, the others time out.
+  // The first reason stays. If none can be put, the others time out.
   static_cast<void>(put_note(client_, id_of(kStopTopic, 0), reason, timeout_ms_));
 }
 

@@ -67,7 +67,7 @@ Outcome<void> Transfers::put(Kind kind, uint32_t flags, uint32_t replicas) const
   std::vector<std::byte> data(content.size_bytes);
   fill_partition(content, data);
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = flags | OBJ_PUT_VISIBLE;
+  options.flags = flags;
   options.replicas = replicas;
   options.scope = "";
   return put_with(client_, transfer_id(kind, ring_.rank()), data, options, timeout_ms_);

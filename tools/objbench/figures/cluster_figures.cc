@@ -46,7 +46,7 @@ Outcome<double> sent_by_first(std::span<const Client> clients) {
 // ms until all `readers` have a fresh object of the holder.
 Outcome<double> timed_broadcast_ms(const Client& holder, std::span<const Client> readers) {
   const std::vector<obj_id> ids = random_ids(1);
-  OBJ_DO(store_reported(holder, ids, kBroadcastBytes));
+  OBJ_DO(store_marked(holder, ids, kBroadcastBytes));
   std::vector<Outcome<double>> gets(readers.size());
   const uint64_t started_ns = obj::monotonic_ns();
   {
@@ -111,7 +111,7 @@ Outcome<void> put_cache_objects(const Client& client, std::span<const obj_id> id
 Outcome<double> pull_rate_of_round(const RemoteStage& stage) {
   constexpr size_t kAtOnce = 16;
   const std::vector<obj_id> ids = random_ids(kPooledRoundObjects);
-  OBJ_DO(store_reported(stage.source, ids, kMiB));
+  OBJ_DO(store_marked(stage.source, ids, kMiB));
   std::vector<obj_view> views(kAtOnce);
   std::vector<int> statuses(kAtOnce);
   const uint64_t started_ns = obj::monotonic_ns();
@@ -205,7 +205,7 @@ Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings) {
   auto outcome =
       on_remote_stage(surroundings, {}, [](const RemoteStage& stage) -> Outcome<Measurement> {
         const std::vector<obj_id> ids = random_ids(kLookupObjects);
-        OBJ_DO(store_reported(stage.source, ids, kLookupObjectBytes));
+        OBJ_DO(store_marked(stage.source, ids, kLookupObjectBytes));
         OBJ_TRY(const double many_us, median_lookup_us(stage.reader, ids, 128));
         OBJ_TRY(const double one_us, median_lookup_us(stage.reader, ids, 1));
         return Measurement{

@@ -58,7 +58,6 @@ class DirectoryNode : private obj::directory::DirectoryClientOwner {
   // DirectoryClientOwner: it holds nothing at first.
   size_t next_of_inventory(uint64_t&, std::span<obj::directory::CopyReport>) override { return 0; }
   void on_promote_order(const obj::directory::PromoteOrder&) override {}
-  void on_conflict(const obj::ObjectId&) override {}
 
   uint64_t found_ = 0;
   uint64_t missed_ = 0;

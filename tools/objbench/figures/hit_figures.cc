@@ -123,7 +123,7 @@ constexpr size_t kWarmUpSamples = 1000;
 constexpr size_t kSamples = 20'000;
 constexpr size_t kCacheMissBytes = size_t{512} << 20;  // larger than a last-level cache
 
-// Small objects and then room to spare, so that nothing is evicted.
+// Small objects and then room to spare.
 LocalStageOptions room_for_hits(uint32_t objects) {
   return {.memory_bytes = (uint64_t{objects} * kHitObjectBytes * 5 / 4) + (uint64_t{64} << 20),
           .objects_max = objects * 2};

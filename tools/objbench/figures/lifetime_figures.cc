@@ -134,21 +134,19 @@ Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
 
 // ---- deletes ------------------------------------------------------------------------------------
 
-// The time in us of an exclusive put under each id.
-Outcome<std::vector<double>> exclusive_puts_us(const Client& client, std::span<const obj_id> ids,
-                                               std::span<const std::byte> data) {
-  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-  options.flags = OBJ_PUT_EXCLUSIVE;
+// The time in us of a put under each id.
+Outcome<std::vector<double>> timed_puts_us(const Client& client, std::span<const obj_id> ids,
+                                           std::span<const std::byte> data) {
   std::vector<double> puts_us;
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
-    OBJ_DO(put_with(client, id, data, options));
+    OBJ_DO(put(client, id, data));
     puts_us.push_back(seconds_since(start_ns) * 1e6);
   }
   return puts_us;
 }
 
-// The last node puts exclusively, and then deletes; the first runs the directory. The value is the
+// The last node puts, and then deletes; the first runs the directory. The value is the
 // time of a delete, and the yardstick that of a put.
 Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nodes) {
   OBJ_TRY(const PrivateCluster cluster,
@@ -161,9 +159,8 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
   OBJ_TRY(const Client client, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(1024, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kDeletedObjects);
-  OBJ_TRY(const auto puts_us, exclusive_puts_us(client, ids, data));
+  OBJ_TRY(const auto puts_us, timed_puts_us(client, ids, data));
   std::vector<double> deletes_us;
-  OBJ_DO(wait_for_copies(client, ids.back(), 1));
   for (const obj_id& id : ids) {
     const uint64_t start_ns = obj::monotonic_ns();
     OBJ_DO(remove(client, id));
@@ -174,13 +171,13 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
 }
 
 // The last node replaces one object, which the second reads before each replace. The yardstick is
-// an exclusive put of the same size.
+// a put of the same size.
 Outcome<Measurement> time_replaces(const PrivateCluster& cluster) {
   OBJ_TRY(const Client reader, Client::open(cluster.sockets()[1]));
   OBJ_TRY(const Client writer, Client::open(cluster.sockets().back()));
   const std::vector<std::byte> data(4096, std::byte{0x5a});
   const std::vector<obj_id> ids = random_ids(kReplaces);
-  OBJ_TRY(const auto puts_us, exclusive_puts_us(writer, ids, data));
+  OBJ_TRY(const auto puts_us, timed_puts_us(writer, ids, data));
   obj_put_options options = OBJ_PUT_OPTIONS_INIT;
   options.flags = OBJ_PUT_REPLACE;
   std::vector<double> replaces_us;
@@ -210,20 +207,26 @@ Outcome<double> anonymous_bytes(pid_t pid) {
 }
 
 Outcome<void> put_empty_objects(const Client& client, bool has_options) {
-  obj_id id = {};
-  for (uint32_t number = 0; number < kCountedObjects; number++) {
-    const std::string name = fmt::format("checkpoints/run-7/shard-{:08}", number);
-    obj_id_from_name(name.c_str(), &id);
-    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
-    options.scope = "";
-    if (has_options) {
-      options.flags = OBJ_PUT_KEEP;
-      options.ttl_ms = 3'600'000;
-      options.name = name.c_str();
+  constexpr uint32_t kBatchObjects = 125;
+  static_assert(kCountedObjects % kBatchObjects == 0);
+  std::vector<std::string> names(kBatchObjects);
+  std::vector<obj_id> ids(kBatchObjects);
+  std::vector<obj_put_options> options(kBatchObjects, obj_put_options OBJ_PUT_OPTIONS_INIT);
+  std::vector<obj_put_entry> entries(kBatchObjects);
+  for (uint32_t first = 0; first < kCountedObjects; first += kBatchObjects) {
+    for (uint32_t i = 0; i < kBatchObjects; i++) {
+      names[i] = fmt::format("checkpoints/run-7/shard-{:08}", first + i);
+      obj_id_from_name(names[i].c_str(), &ids[i]);
+      options[i].scope = "";
+      if (has_options) {
+        options[i].ttl_ms = 3'600'000;
+        options[i].name = names[i].c_str();
+      }
+      entries[i] = {&ids[i], nullptr, 0, nullptr, 0, &options[i]};
     }
-    OBJ_DO(put_with(client, id, {}, options));
+    OBJ_DO(put_many(client, entries));
   }
-  return wait_for_copies(client, id, 1);
+  return {};
 }
 
 // The first node runs the directory and holds nothing. The second holds the objects.

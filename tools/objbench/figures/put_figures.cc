@@ -25,7 +25,7 @@ constexpr size_t kWarmUpPuts = 1000;
 // Many times as long as the daemon polls after a request.
 constexpr uint32_t kPauseUs = 2000;
 
-// Room for all puts of a figure, so that none of them evicts.
+// Room for all puts of a figure, which are kept.
 LocalStageOptions room_for(uint32_t puts) {
   return {.memory_bytes = (uint64_t{puts} * kSmallBytes * 5 / 4) + (uint64_t{64} << 20),
           .objects_max = puts * 2,

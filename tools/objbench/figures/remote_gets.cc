@@ -32,7 +32,7 @@ Outcome<double> small_get_us(const RemoteStage& stage, const obj_id& id, Locatio
 
 Outcome<Measurement> time_small_gets(const RemoteStage& stage, Locations locations, size_t count) {
   const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
-  OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
+  OBJ_DO(store_marked(stage.source, ids, kSmallGetBytes));
   OBJ_TRY(const uint64_t before, directory_requests(stage.reader));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
@@ -96,7 +96,7 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
   std::vector<double> speeds;
   while (speeds.size() < count) {
     const std::vector<obj_id> ids = random_ids(1);
-    OBJ_DO(store_reported(stage.source, ids, size_bytes));
+    OBJ_DO(store_marked(stage.source, ids, size_bytes));
     OBJ_TRY(const double elapsed_us, timed_get_us(stage.reader, ids.front(), size_bytes));
     speeds.push_back(static_cast<double>(size_bytes) / (elapsed_us / 1e6));
     OBJ_DO(remove_all(stage.source, ids));
@@ -145,8 +145,8 @@ Outcome<Measurement> direct_read_latency(const RemoteStage& stage, size_t size_b
                                          Objects objects) {
   const std::vector<obj_id> first = random_ids(4);
   std::vector<obj_id> ids = random_ids(objects == Objects::kFresh ? count : 1);
-  OBJ_DO(store_reported(stage.source, first, size_bytes));
-  OBJ_DO(store_reported(stage.source, ids, size_bytes));
+  OBJ_DO(store_marked(stage.source, first, size_bytes));
+  OBJ_DO(store_marked(stage.source, ids, size_bytes));
   ids.resize(count, ids.front());
   OBJ_TRY(const bool is_connected, connect_directly(stage.reader, first, size_bytes));
   if (!is_connected) return std::unexpected("no read was direct; `objctl doctor` says why");
@@ -168,7 +168,7 @@ Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, siz
   std::vector<double> rates;
   while (rates.size() < rounds) {
     const std::vector<obj_id> ids = random_ids(objects);
-    OBJ_DO(store_reported(stage.source, ids, kSmallGetBytes));
+    OBJ_DO(store_marked(stage.source, ids, kSmallGetBytes));
     OBJ_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kSmallGetBytes));
     rates.push_back(static_cast<double>(ids.size()) / (elapsed_us / 1e6));
     OBJ_DO(remove_all(stage.source, ids));
@@ -188,7 +188,7 @@ Outcome<BatchSpeeds> range_speeds(const RemoteStage& stage, const RangeShape& sh
   BatchSpeeds speeds;
   for (uint32_t round = 0; round <= shape.rounds; round++) {
     const std::vector<obj_id> ids = random_ids(shape.objects);
-    OBJ_DO(store_reported(stage.source, ids, shape.object_bytes));
+    OBJ_DO(store_marked(stage.source, ids, shape.object_bytes));
     OBJ_TRY(const double ranges_us, timed_ranges_us(stage.reader, ids, shape.object_bytes,
                                                     static_cast<std::byte*>(memory)));
     OBJ_TRY(const double get_us, timed_get_many_us(stage.reader, ids, shape.object_bytes));

@@ -26,6 +26,15 @@ Outcome<uint64_t> evicted_objects(const Client& client) {
   return report.value("/counters/evicted_objects"_json_pointer, uint64_t{0});
 }
 
+Outcome<void> fill_with_cache_objects(const Client& client) {
+  const std::vector<std::byte> data(kRoomObjectBytes, std::byte{0x5a});
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_CACHE;
+  for (const obj_id& id : random_ids(kEvictArenaBytes / kRoomObjectBytes))
+    OBJ_DO(put_with(client, id, data, options));
+  return {};
+}
+
 // ns of a create that needs nearly the whole arena: the memory of kEvictedObjects.
 Outcome<uint64_t> large_create_ns(const Client& client) {
   const obj_id id = random_ids(1).front();
@@ -64,7 +73,7 @@ Outcome<Measurement> measure_evict(const Surroundings& surroundings) {
   const LocalStageOptions options{.memory_bytes = kEvictArenaBytes,
                                   .objects_max = kEvictedObjects * 2};
   return on_local_stage(surroundings, options, [](const LocalStage& stage) -> Outcome<Measurement> {
-    OBJ_DO(fill(stage.client, random_ids(kEvictArenaBytes / kRoomObjectBytes), kRoomObjectBytes));
+    OBJ_DO(fill_with_cache_objects(stage.client));
     OBJ_TRY(const uint64_t before, evicted_objects(stage.client));
     OBJ_TRY(const uint64_t elapsed_ns, large_create_ns(stage.client));
     OBJ_TRY(const uint64_t after, evicted_objects(stage.client));

@@ -71,7 +71,7 @@ Outcome<bool> is_here(const Client& client, const obj_id& id) {
 // us of gets of fresh objects, one at a time, for as long as the prefetch of `large` runs.
 Outcome<std::vector<double>> gets_beside_us(const RemoteStage& stage, const obj_id& large) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJ_DO(store_reported(stage.source, ids, kUrgentGetBytes));
+  OBJ_DO(store_marked(stage.source, ids, kUrgentGetBytes));
   OBJ_DO(succeeded(obj_prefetch(stage.reader.get(), &large, 1, kSharingTimeoutMs), "obj_prefetch"));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
@@ -88,7 +88,7 @@ Outcome<std::vector<double>> gets_beside_us(const RemoteStage& stage, const obj_
 
 Outcome<std::vector<double>> gets_on_idle_link_us(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJ_DO(store_reported(stage.source, ids, kUrgentGetBytes));
+  OBJ_DO(store_marked(stage.source, ids, kUrgentGetBytes));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
     OBJ_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
@@ -107,7 +107,7 @@ Outcome<Measurement> measure_pull_rate_limit_error(const Surroundings& surroundi
   return on_remote_stage(
       surroundings, options, [](const RemoteStage& stage) -> Outcome<Measurement> {
         const std::vector<obj_id> ids = random_ids(kLimitedObjects);
-        OBJ_DO(store_reported(stage.source, ids, kLimitedBytes));
+        OBJ_DO(store_marked(stage.source, ids, kLimitedBytes));
         OBJ_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kLimitedBytes));
         const double seconds = elapsed_us / 1e6;
         const double rate = static_cast<double>(kLimitedObjects * kLimitedBytes) / seconds;
@@ -128,7 +128,7 @@ Outcome<Measurement> measure_pull_fairness(const Surroundings& surroundings) {
         std::string times;
         while (ratios.size() < kFairRounds) {
           const std::vector<obj_id> ids = random_ids(2);
-          OBJ_DO(store_reported(stage.source, ids, kFairBytes));
+          OBJ_DO(store_marked(stage.source, ids, kFairBytes));
           OBJ_TRY(const auto elapsed_ns,
                   elapsed_of_two_ns(stage.reader, std::span<const obj_id, 2>(ids)));
           const auto [faster, slower] = std::ranges::minmax(elapsed_ns);
@@ -152,7 +152,7 @@ Outcome<Measurement> measure_get_64k_beside_prefetch(const Surroundings& surroun
                            std::vector<double> beside;
                            for (uint32_t round = 0; round < kPrefetches; round++) {
                              const std::vector<obj_id> large = random_ids(1);
-                             OBJ_DO(store_reported(stage.source, large, kPrefetchBytes));
+                             OBJ_DO(store_marked(stage.source, large, kPrefetchBytes));
                              OBJ_TRY(const auto latencies, gets_beside_us(stage, large.front()));
                              beside.insert(beside.end(), latencies.begin(), latencies.end());
                              OBJ_DO(remove_all(stage.source, large));

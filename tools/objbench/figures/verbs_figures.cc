@@ -89,7 +89,7 @@ struct SourceCpu {
 // CPU and wall time of one pull.
 Outcome<std::array<double, 2>> pull_times_us(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(1);
-  OBJ_DO(store_reported(stage.source, ids, kCpuBytes));
+  OBJ_DO(store_marked(stage.source, ids, kCpuBytes));
   OBJ_TRY(const uint64_t before_ns, run_time_ns(stage.source_pid));
   OBJ_TRY(const double wall_us, timed_get_us(stage.reader, ids.front(), kCpuBytes));
   OBJ_TRY(const uint64_t after_ns, run_time_ns(stage.source_pid));

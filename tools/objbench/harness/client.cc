@@ -95,6 +95,13 @@ Outcome<void> remove(const Client& client, const obj_id& id) {
   return succeeded(obj_delete(client.get(), &id), "obj_delete");
 }
 
+Outcome<void> put_many(const Client& client, std::span<const obj_put_entry> entries) {
+  std::vector<int> statuses(entries.size());
+  return succeeded(
+      obj_put_many(client.get(), entries.data(), entries.size(), kClientTimeoutMs, statuses.data()),
+      "obj_put_many");
+}
+
 Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,
                                  double (*measure)(std::span<std::byte> memory)) {
   const obj_id id = random_ids(1).front();

@@ -55,6 +55,9 @@ Outcome<void> put_with(const Client& client, const obj_id& id, std::span<const s
                        const obj_put_options& options, int32_t timeout_ms = 60'000);
 Outcome<void> remove(const Client& client, const obj_id& id);
 
+// One batch. Fails unless all of it is put.
+Outcome<void> put_many(const Client& client, std::span<const obj_put_entry> entries);
+
 // Runs `measure` on an unsealed object of `size_bytes`, then aborts the object. A baseline measured
 // there uses the same kind of pages as the daemon.
 Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/containers/take_front.hh"
 #include "tools/objbench/harness/private_cluster.hh"
 
 namespace objbench {
@@ -22,7 +23,7 @@ constexpr uint32_t kRequestsMax = 16'384;
 // Connections are made when they are first needed; that is not what a figure is about.
 Outcome<void> warm_up(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(1);
-  OBJ_DO(store_reported(stage.source, ids, kWarmUpBytes));
+  OBJ_DO(store_marked(stage.source, ids, kWarmUpBytes));
   OBJ_DO(timed_get_us(stage.reader, ids.front(), kWarmUpBytes));
   return remove_all(stage.source, ids);
 }
@@ -94,10 +95,24 @@ Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size
   return elapsed_us;
 }
 
-Outcome<void> store_reported(const Client& client, std::span<const obj_id> ids, size_t size_bytes) {
-  for (const obj_id& id : ids) OBJ_DO(put(client, id, content_of(id, size_bytes)));
-  // Reports keep their order, so the last object stands for all.
-  return ids.empty() ? Outcome<void>{} : wait_for_copies(client, ids.back(), 1);
+Outcome<void> store_marked(const Client& client, std::span<const obj_id> ids, size_t size_bytes) {
+  constexpr size_t kBatchBytes = 1 << 20;
+  constexpr size_t kBatchObjectsMax = 256;
+  const size_t batch_objects =
+      std::clamp<size_t>(kBatchBytes / std::max<size_t>(size_bytes, 1), 1, kBatchObjectsMax);
+  while (!ids.empty()) {
+    const std::span<const obj_id> batch = obj::take_front(ids, batch_objects);
+    std::vector<std::vector<std::byte>> contents(batch.size());
+    std::vector<iovec> parts(batch.size());
+    std::vector<obj_put_entry> entries;
+    for (size_t i = 0; i < batch.size(); i++) {
+      contents[i] = content_of(batch[i], size_bytes);
+      parts[i] = {contents[i].data(), size_bytes};
+      entries.push_back({&batch[i], &parts[i], 1, nullptr, 0, nullptr});
+    }
+    OBJ_DO(put_many(client, entries));
+  }
+  return {};
 }
 
 Outcome<void> wait_for_copies(const Client& client, const obj_id& id, size_t copies) {

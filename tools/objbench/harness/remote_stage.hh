@@ -45,14 +45,13 @@ Outcome<Measurement> on_remote_stage(
 Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
                              const obj_ticket* ticket = nullptr);
 
-// Puts an object under each id and waits until the directory knows them, so that no get waits for a
-// put's report. First and last bytes tell the objects apart; see is_whole().
-Outcome<void> store_reported(const Client& client, std::span<const obj_id> ids, size_t size_bytes);
+// Puts an object under each id. First and last bytes tell the objects apart; see is_whole().
+Outcome<void> store_marked(const Client& client, std::span<const obj_id> ids, size_t size_bytes);
 
 // Until the directory knows so many copies of the object.
 Outcome<void> wait_for_copies(const Client& client, const obj_id& id, size_t copies);
 
-// Whether a view has the bytes that store_reported() put.
+// Whether a view has the bytes that store_marked() put.
 Outcome<void> is_whole(const obj_view& view, const obj_id& id, size_t size_bytes);
 
 // Frees objects on all nodes.

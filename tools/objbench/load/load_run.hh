@@ -72,7 +72,7 @@ struct LoadObjects {
   uint64_t count(const LoadSpec& spec) const { return stored + own_of_each * spec.workers(); }
 };
 
-// An arena in which none of the load's objects is evicted.
+// An arena that has room for all objects of the load.
 uint64_t arena_bytes_for(const LoadSpec& spec);
 
 // Puts what is to be read, runs all workers for the time of the spec, and adds up. Does not delete

@@ -93,7 +93,7 @@ class RemoteLoad {
   }
 
   Outcome<double> round_of(std::span<const obj_id> ids) {
-    OBJ_DO(store_reported(sources_.front(), ids, spec_.size_bytes));
+    OBJ_DO(store_marked(sources_.front(), ids, spec_.size_bytes));
     for (size_t i = 1; i < sources_.size(); i++) OBJ_DO(replicate(sources_[i], ids, i + 1));
     std::vector<std::string> failures(readers_.size());
     const uint64_t started_ns = obj::monotonic_ns();
