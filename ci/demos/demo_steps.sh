@@ -108,11 +108,11 @@ several_nodes() {
 # fill_from_one_node ARENA_MIB: puts one and a half arenas of kept objects on the first node of several_nodes.
 fill_from_one_node() {
   local count=12 part_mib=$(($1 / 8)) number
-  note "Node 1 takes $count kept files of $part_mib MiB, which is more than its memory. It hands the least recently"
+  note "Node 1 takes $count files of $part_mib MiB, which is more than its memory. It hands the least recently"
   note "used ones to the other nodes, so no put fails."
   head -c "${part_mib}M" /dev/urandom > "$scratch/piece.bin"
   for number in $(seq "$count"); do
-    objctl --socket "${node_sockets[0]}" --timeout 30000 put --no-progress --keep --name "piece/$number" \
+    objctl --socket "${node_sockets[0]}" --timeout 30000 put --no-progress --name "piece/$number" \
       "$scratch/piece.bin" > /dev/null
   done
   show objctl --socket node1/objd.sock nodes

@@ -6,7 +6,8 @@
  *   mpirun -n 4 objrun ./neighbours [STEPS]
  *
  * The ranks exchange one ticket at the start. Each later get waits at the neighbour's node, which
- * sends the edge as soon as it is put.
+ * sends the edge as soon as it is sealed. A rank creates its next edge before it waits, so the
+ * round trip for the name overlaps the travel of the edges.
  */
 #include <mpi.h>
 #include <obj/obj.h>
@@ -14,7 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { EDGE_WORDS = 512, TIMEOUT_MS = 60 * 1000 };
+enum { EDGE_WORDS = 512, STEPS_PER_DELETE = 64, TIMEOUT_MS = 60 * 1000 };
 
 /* Ends the whole job if a call into libobj has failed. */
 static void check(int status, const char *call)
@@ -36,14 +37,32 @@ static struct obj_id edge_id(int rank, long step)
 	return id;
 }
 
-static void put_edge(struct obj_client *store, int rank, long step)
+/* A create asks the cluster for the name, so its seal needs no message if it follows soon. */
+static void create_edge(struct obj_client *store, int rank, long step, struct obj_buffer *edge)
 {
 	const struct obj_id id = edge_id(rank, step);
-	long edge[EDGE_WORDS];
+
+	check(obj_create(store, &id, EDGE_WORDS * sizeof(long), 0, TIMEOUT_MS, edge), "obj_create");
+}
+
+static void send_edge(struct obj_client *store, int rank, long step, struct obj_buffer *edge)
+{
+	long *words = edge->data;
 
 	for (int i = 0; i < EDGE_WORDS; i++)
-		edge[i] = 1000 * step + rank;
-	check(obj_put(store, &id, edge, sizeof(edge), NULL, 0, TIMEOUT_MS), "obj_put");
+		words[i] = 1000 * step + rank;
+	check(obj_seal(store, edge), "obj_seal");
+}
+
+/* Deletes the edges of the last steps before `step`. A batch shares its messages. */
+static void delete_edges(struct obj_client *store, int rank, long step)
+{
+	struct obj_id ids[STEPS_PER_DELETE];
+	int statuses[STEPS_PER_DELETE];
+
+	for (int i = 0; i < STEPS_PER_DELETE; i++)
+		ids[i] = edge_id(rank, step - 1 - i);
+	check(obj_delete_many(store, ids, STEPS_PER_DELETE, statuses), "obj_delete_many");
 }
 
 /* Returns how many of the two edges are right. `homes` has a ticket of each rank's node. */
@@ -72,6 +91,7 @@ int main(int argc, char **argv)
 	const long steps = argc > 1 ? strtol(argv[1], NULL, 10) : 100;
 	struct obj_client *store;
 	struct obj_ticket home;
+	struct obj_buffer edge;
 	long right = 0, all_right;
 	int rank, ranks;
 
@@ -91,11 +111,17 @@ int main(int argc, char **argv)
 	MPI_Allgather(&home, OBJ_TICKET_BYTES, MPI_BYTE, homes, OBJ_TICKET_BYTES, MPI_BYTE,
 		      MPI_COMM_WORLD);
 
-	/* The edges are not kept, so objd drops the old ones when it needs their memory. */
 	const int neighbours[2] = { (rank + ranks - 1) % ranks, (rank + 1) % ranks };
 	for (long step = 0; step < steps; step++) {
-		put_edge(store, rank, step);
+		if (step == 0)
+			create_edge(store, rank, step, &edge);
+		send_edge(store, rank, step, &edge);
+		if (step + 1 < steps)
+			create_edge(store, rank, step + 1, &edge);
 		right += get_edges(store, homes, neighbours, step);
+		/* Both neighbours have sent this step's edge, so they have read all earlier ones. */
+		if (step > 0 && step % STEPS_PER_DELETE == 0)
+			delete_edges(store, rank, step);
 	}
 	free(homes);
 

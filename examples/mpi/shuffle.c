@@ -6,7 +6,7 @@
  *   mpirun -n 4 objrun --memory 64M --spill /var/tmp ./shuffle [MIB_FOR_EACH_PAIR]
  *
  * Every rank writes blocks for every rank before any block is read. What does not fit goes to the
- * spill folder, and comes back when its receiver asks for it. Without --spill it would be evicted.
+ * spill folder, and comes back when its receiver asks for it. Without --spill the puts fail.
  * The ranks exchange a ticket for each block, so a receiver asks the sender's node directly.
  */
 #include <mpi.h>
@@ -50,7 +50,8 @@ static struct obj_ticket send_block(struct obj_client *store, int from, int to, 
 	struct obj_buffer buffer;
 	struct obj_ticket ticket;
 
-	check(obj_create(store, &id, BLOCK_BYTES, 0, TIMEOUT_MS, &buffer), "obj_create");
+	check(obj_create(store, &id, BLOCK_BYTES, 0, TIMEOUT_MS, &buffer),
+	      "obj_create (was --spill given?)");
 	uint64_t *words = buffer.data;
 	for (uint64_t i = 0; i < BLOCK_WORDS; i++)
 		words[i] = word(from, to, block, i);
@@ -67,7 +68,7 @@ static int receive_block(struct obj_client *store, const struct obj_ticket *tick
 	struct obj_view view;
 
 	check(obj_get_by_ticket(store, ticket, TIMEOUT_MS, OBJ_GET_IF_EXISTS, &view),
-	      "obj_get_by_ticket (was --spill given?)");
+	      "obj_get_by_ticket");
 	const uint64_t *words = view.data;
 	int right = view.data_bytes == BLOCK_BYTES;
 	for (uint64_t i = 0; right && i < BLOCK_WORDS; i++)
