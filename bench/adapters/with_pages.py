@@ -64,7 +64,6 @@ def page_rows(bench: Bench, near: PrefixCache, far: PrefixCache) -> Iterator[Row
         def read() -> None:
             check(all(cache.read(keys, split(memory)).result()), "a read")
 
-        wait_until(lambda: all(cache.exists(keys).result()))
         for run, target in ((read, memory), (theirs, pool)):
             target[:] = bytes(len(source))
             run()
@@ -124,7 +123,6 @@ def first_token_row(bench: Bench, near: PrefixCache, far: PrefixCache) -> Row:
     for _ in range(1 + bench.rounds):
         check(near.clear(), "a clear")
         cold.append(first.answer(prompt, 2))
-        wait_until(lambda: all(far.exists(keys).result()))
         warm.append(second.answer(prompt, 2))
         check(cold[-1].cached_tokens == 0 and warm[-1].cached_tokens == len(keys) * page
               and cold[-1].tokens == warm[-1].tokens, "the second engine")

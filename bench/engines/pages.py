@@ -101,9 +101,6 @@ class Bench(contextlib.ExitStack):
     def _load(self, label: str, tier: Any, keys: list[bytes], number: int) -> None:
         tier.forget()
         tier.rows[:, ::4096] = 255
-        if tier is self._remote:
-            self._support.wait_until(
-                lambda: len(list(self._far.list("kv/", cluster=True))) == PAGES)
         rows = self._time(label, lambda: tier.load(keys))
         if [(row.min(), row.max()) for row in rows] != [(number + page,) * 2
                                                         for page in range(PAGES)]:

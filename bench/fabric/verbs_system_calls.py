@@ -53,8 +53,7 @@ def time_gets(holder: Any, reader: Any) -> list[tuple[float, float]]:
     spans = []
     for number in range(ROUNDS + 1):
         names = [f"{number}/{i}" for i in range(GETS)]
-        for name in names:
-            holder.put(name, bytes(4096))
+        holder.put_many(dict.fromkeys(names, bytes(4096)))
         time.sleep(0.5)
         for name in names:
             reader.describe(name, cluster=True)

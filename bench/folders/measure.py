@@ -39,7 +39,7 @@ def cluster(nodes: int) -> Iterator[list[objd.Store]]:
             "256M", **{"directory" if number else "directory_listen": address}, **SETTINGS))
             for number in range(nodes)]
         for number, store in enumerate(stores):
-            store.put(f"up/{number}", b"", exclusive=True, timeout=30)
+            store.put(f"up/{number}", b"")
         yield stores
 
 
@@ -69,16 +69,14 @@ def small_files(stores: list[objd.Store], top: pathlib.Path, count: int) -> None
     (top / "list").write_text("".join(f"name:{path.relative_to(top)}\t{path}\n" for path in paths))
     pids = [status(store)["pid"] for store in stores]
     commands = {"folder": ["put", top / "data"],
-                "batch": ["put-many", top / "list", "--keep", "--exclusive"],
-                "visible": ["put-many", top / "list", "--keep", "--visible"]}
+                "batch": ["put-many", top / "list"]}
     costs: dict[str, list[tuple[float, float]]] = {name: [] for name in commands}
     for _ in range(ROUNDS):
         for name, words in commands.items():
             costs[name].append(cost(pids, objctl(stores[1], *words)))
             stores[1].delete_prefix("data/")
     print(f"| {count:,} files of 500 bytes | the daemons' CPU, ms | time, ms |\n|---|---|---|")
-    for name, title in [("folder", "`put` of the folder"), ("batch", "`put-many --exclusive`"),
-                        ("visible", "`put-many --visible`")]:
+    for name, title in [("folder", "`put` of the folder"), ("batch", "`put-many`")]:
         cpu, seconds = (statistics.median(column) for column in zip(*costs[name]))
         print(f"| {title} | {1000 * cpu:.0f} | {1000 * seconds:.0f} |")
 

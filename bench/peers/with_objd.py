@@ -40,7 +40,7 @@ class ObjdNode(Node):
         return self._store.get_buffers(handles)
 
     def has_any(self, handles: list[Any]) -> bool:
-        return any(handle in self._store for handle in handles)
+        return any(found.place.startswith("local") for found in self._store.lookup(handles, 0))
 
     def delete(self, handles: list[Any]) -> None:
         for handle in handles:

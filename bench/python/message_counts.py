@@ -62,7 +62,7 @@ def growth(holder: objd.Store, call: Call, gauge: Callable[[], float]) -> float:
     rounds = []
     for _ in range(ROUNDS):
         keys = [objd.Id.random() for _ in range(CALLS)]
-        holder.put_many(dict.fromkeys(keys, VALUE), visible=True)
+        holder.put_many(dict.fromkeys(keys, VALUE))
         before = gauge()
         for key in keys:
             call(key)

@@ -125,7 +125,7 @@ class CountedCluster(contextlib.ExitStack):
 def count_many_keys(cluster: CountedCluster, draw: random.Random) -> Counts:
     keys = [objd.Id(draw.randbytes(16)) for _ in range(KEYS)]
     for index, holder in enumerate(cluster.holders):
-        holder.put_many({key: content(key) for key in keys[index::HOLDERS]}, visible=True)
+        holder.put_many({key: content(key) for key in keys[index::HOLDERS]})
     draw.shuffle(keys)
     return cluster.count(lambda: cluster.read(keys.pop()))
 
@@ -133,13 +133,13 @@ def count_many_keys(cluster: CountedCluster, draw: random.Random) -> Counts:
 def count_moving_keys(cluster: CountedCluster, draw: random.Random) -> Counts:
     """Each key moves just before its read. If all moved first, read-ahead would find them."""
     places = collections.deque((objd.Id(draw.randbytes(16)), 0) for _ in range(MOVING_KEYS))
-    cluster.holders[0].put_many({key: content(key) for key, _ in places}, visible=True)
+    cluster.holders[0].put_many({key: content(key) for key, _ in places})
 
     def move() -> objd.Id:
         key, holder = places.popleft()
         cluster.holders[holder].delete(key)
         holder = (holder + draw.randrange(1, HOLDERS)) % HOLDERS
-        cluster.holders[holder].put(key, content(key), visible=True)
+        cluster.holders[holder].put(key, content(key))
         places.append((key, holder))
         return key
 

@@ -55,7 +55,7 @@ def cluster(nodes: int) -> Iterator[tuple[list[objd.Store], int]]:
         stores = [stack.enter_context(objd.start("16M", directory=address, **SETTINGS))
                   for _ in range(nodes)]
         for number, store in enumerate(stores):
-            store.put(f"up/{number}", VALUE, visible=True)
+            store.put(f"up/{number}", VALUE)
         yield stores, leader.pid
 
 
@@ -116,7 +116,7 @@ def work(stores: list[objd.Store]) -> dict[str, Call]:
     return {"a known key": lambda _: store.__setitem__("key", VALUE),
             "a new key": lambda number: store.__setitem__(f"key/{number}", VALUE),
             "a new file": lambda number: files.pipe_file(f"files/{number}", VALUE),
-            "a listing": lambda _: store.list("up/1", cluster=True),
+            "a listing": lambda _: store.list("up/1"),
             "a rank's load of a checkpoint": load,
             "a cache's request": request}
 

@@ -47,9 +47,6 @@ def main() -> None:
         for part, key in enumerate(keys):
             compute = functools.partial(sum_of_squares, part)
             nodes[part % 3].put(key, compute(), rebuild=compute)
-        # A loss is reported only for objects that the directory has heard of.
-        while len(list(nodes[0].list(prefix="sum/", cluster=True))) < PARTS:
-            pass
 
         kill_daemon(nodes[2])
         total = sum(nodes[0].get_many(keys, timeout=60))

@@ -293,8 +293,8 @@ cdef class CreateCall(Call):
     cdef list collect_results(self, Session session, borrowed):
         if self.status != OBJ_OK:
             return []
-        options, metadata, client, key = borrowed
-        made = (<Client>client).adopt_buffer(session, self, key, metadata, self.timeout_ms, options)
+        _, metadata, client, key = borrowed
+        made = (<Client>client).adopt_buffer(session, self, key, metadata, self.timeout_ms)
         return [] if self.is_cancelled else [made]
 
 

@@ -2,15 +2,13 @@
 # python/core/client.pxi -- the calls of a store; objd.Store derives from this class.
 
 cdef enum:
-    # A get without a timeout searches this long, then waits this long for an object that exists.
-    SEARCH_MS = 100
+    # A get without a timeout waits for no put, and this long for an object that exists.
     ARRIVAL_MS = 60000
     # How long objd may stay silent after a deadline; the blocking calls of libobj allow the same.
     SILENCE_MS = 10000
 
 # A longer multi-get opens a session of its own. This is half of a session's default pins.
 SHARED_PINS_MAX = 8192
-SEARCH_SECONDS = SEARCH_MS / 1000.0
 ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 
 
@@ -47,15 +45,13 @@ cdef class Client:
 
         Up to 64 KiB, or a size that keeps coming, take one round trip. The rest is as for get().
         """
-        data = read_whole(self, key, timeout, if_exists)
-        if data is not None:
-            return data
-        return self.read_range(key, 0, None, timeout, if_exists=if_exists, clip=True)
+        return read_whole(self, key, timeout, if_exists)
 
     cpdef Pin _pin(self, key, timeout, bint if_exists):
         cdef obj_id value
-        cdef int32_t timeout_ms = SEARCH_MS if timeout is Ellipsis else to_ms(timeout)
-        cdef uint32_t flags = OBJ_GET_IF_EXISTS if if_exists else 0
+        cdef int32_t timeout_ms = ARRIVAL_MS if timeout is Ellipsis else to_ms(timeout)
+        cdef bint waits = timeout is not Ellipsis and not if_exists
+        cdef uint32_t flags = 0 if waits else OBJ_GET_IF_EXISTS
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
@@ -63,12 +59,11 @@ cdef class Client:
         if status == OBJ_ELIMIT:
             session = self.replace_session(session)
             status = self.run_get(session, request, key, &value, timeout_ms, flags)
-        if status == OBJ_ETIMEOUT and timeout is Ellipsis:
-            status = self.await_arrival(session, request, key, &value, flags)
+        if status == OBJ_ELOST and timeout is Ellipsis and not if_exists:
+            # Only a get that waits for a put also waits for a rebuild.
+            status = self.run_get(session, request, key, &value, timeout_ms, 0)
         if status != OBJ_OK:
-            message = last_error()
-            raise _errors.from_status(status, message, key,
-                                      timeout is not Ellipsis and timeout_ms != 0 and not if_exists)
+            raise _errors.from_status(status, last_error(), key, waits and timeout_ms != 0)
         return adopt_view(session, &value, &request.view)
 
     def _connect(self):
@@ -180,6 +175,7 @@ cdef class Client:
             raise failure(status, key)
 
     def _contains(self, key):
+        """Returns whether this node has the object, in memory or in storage."""
         cdef obj_id value
         cdef int status, present = 0
         to_id(key, &value)
@@ -383,18 +379,6 @@ cdef class Client:
             obj_test(session.client, &request.handle, &done, &status)
         return status if done else self.finish(session, request, timeout_ms)
 
-    cdef int await_arrival(self, Session session, Request request, key, const obj_id* value,
-                           uint32_t flags) except 1:
-        """Continues a get whose search timed out, as _batches.py describes."""
-        cdef int status = OBJ_ETIMEOUT
-        end = time.monotonic() + ARRIVAL_SECONDS
-        while status == OBJ_ETIMEOUT and time.monotonic() < end:
-            left = max(end - time.monotonic(), 0.001)
-            status = self.run_get(session, request, key, value, to_ms(left), OBJ_GET_IF_EXISTS)
-            if status == OBJ_ENOTFOUND:
-                status = self.run_get(session, request, key, value, SEARCH_MS, flags)
-        return status
-
     cdef int put_one(self, key, view, bytes metadata, int32_t timeout_ms,
                      PutOptions options) except -1:
         cdef obj_id value
@@ -455,18 +439,16 @@ cdef class Client:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:
             raise failure(status, key)
-        return self.adopt_buffer(session, request, key, metadata, timeout_ms, options)
+        return self.adopt_buffer(session, request, key, metadata, timeout_ms)
 
     cdef Reservation adopt_buffer(self, Session session, Request request, key, bytes metadata,
-                                  int32_t timeout_ms, PutOptions options):
+                                  int32_t timeout_ms):
         cdef Reservation reservation = Reservation.__new__(Reservation)
         reservation.session = session
         reservation.buffer = request.buffer
         reservation.key = key
         reservation.client = self
-        if options.has_slow_seal():
-            reservation.is_slow = True
-            reservation.timeout_ms = timeout_ms
+        reservation.timeout_ms = timeout_ms
         memcpy(reservation.buffer.metadata, <const char*>metadata, len(metadata))
         return reservation
 

@@ -14,12 +14,10 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_READ_ONLY, OBJ_COPY_THREADS
         OBJ_NAME_BYTES_MAX
         OBJ_REPLICAS_MAX
-        OBJ_PUT_KEEP
         OBJ_PUT_CACHE
-        OBJ_PUT_EXCLUSIVE
         OBJ_PUT_DURABLE
         OBJ_PUT_REPLACE
-        OBJ_PUT_VISIBLE
+        OBJ_PUT_MISS_FAST
         OBJ_PUT_IF_VERSION
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
@@ -40,6 +38,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ETIMEOUT
         OBJ_ELIMIT
         OBJ_EDISCONNECTED
+        OBJ_ELOST
         OBJ_EEND
 
     struct obj_client
@@ -154,7 +153,6 @@ cdef extern from "obj/obj.h" nogil:
 
     int obj_open(const char*, const obj_open_options*, obj_client**)
     void obj_close(obj_client*)
-    int obj_seal(obj_client*, obj_buffer*)
     int obj_abort(obj_client*, obj_buffer*)
     int obj_get_many_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_view*, int*)
     int obj_get_many_by_ticket(obj_client*, const obj_ticket*, size_t, int32_t, uint32_t, obj_view*,

@@ -12,15 +12,17 @@ cdef object from_c_text(const char* text):
 cdef tuple entry_fields(const obj_item* item):
     """Returns the fields of an objd.Entry."""
     cdef const obj_entry* entry = &item.entry
+    cdef bint is_prefix = entry.info.state == OBJ_STATE_PREFIX
+    cdef bint is_cache = (entry.flags & OBJ_PUT_CACHE) != 0
     return (wrap_id(&entry.info.id), from_c_text(entry.name), entry.info.data_bytes,
             (None, "creating", "sealed", "evicting", "spilled", "lost", "prefix",
              "missing")[entry.info.state],
             entry.copies,
-            (entry.flags & OBJ_PUT_KEEP) != 0, (entry.flags & OBJ_PUT_CACHE) != 0,
+            not (is_prefix or is_cache), is_cache,
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
-            (entry.flags & OBJ_PUT_EXCLUSIVE) != 0, entry.replicas,
+            not is_prefix, entry.replicas,
             (entry.flags & OBJ_PUT_DURABLE) != 0, item.version,
-            entry.info.state == OBJ_STATE_PREFIX, item.owner if item.has_owner != 0 else None)
+            is_prefix, item.owner if item.has_owner != 0 else None)
 
 
 def describe(Client client not None, key, bint cluster):
@@ -68,18 +70,16 @@ cdef class Pages:
     def gaps(self):
         return obj_list_gaps(&self.cursor)
 
-    def list_next(self, bint cluster, limit=None, bint with_missing=False):
+    def list_next(self, bint cluster, limit=None):
         """Returns the next page, which has at most `limit` entries and may be empty."""
         cdef size_t capacity = PAGE_ENTRIES if limit is None or limit > PAGE_ENTRIES else limit
         cdef bytearray page = bytearray(capacity * sizeof(obj_item))
         cdef obj_item* items = <obj_item*><char*>page
         cdef const char* prefix = NULL
         cdef const char* delimiter = NULL
-        cdef uint32_t flags = OBJ_CLUSTER if cluster else 0
+        cdef uint32_t flags = OBJ_CLUSTER | OBJ_LIST_WITH_MISSING if cluster else 0
         cdef size_t index, count = 0
         cdef int status
-        if with_missing:
-            flags |= OBJ_LIST_WITH_MISSING
         if self.prefix is not None:
             prefix = self.prefix
         if self.delimiter is not None:

@@ -36,23 +36,18 @@ cdef class PutOptions:
     cdef bytes scope
 
     def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
-                  bint durable=False, bint replace=False, bint visible=False, if_version=None):
+                  bint durable=False, bint replace=False, bint miss_fast=False, if_version=None):
         self.value = default_put_options
-        self.set_retention(not cache if keep is None else keep, cache, replicas)
-        if durable:
-            if (self.value.flags & OBJ_PUT_KEEP) == 0:
-                raise ValueError("a durable object is kept, which excludes keep=False and "
-                                 "cache=True")
-            self.value.flags |= OBJ_PUT_DURABLE
-        if exclusive:
-            self.value.flags |= OBJ_PUT_EXCLUSIVE
+        if keep and cache:
+            raise ValueError("keep and cache exclude each other: drop one")
         if exclusive and (replace or if_version is not None):
             raise ValueError("an exclusive put replaces nothing: drop exclusive=True, or replace "
                              "and if_version")
+        self.set_retention(cache or not (keep is None or keep), replicas, durable)
         if replace:
             self.value.flags |= OBJ_PUT_REPLACE
-        if visible:
-            self.value.flags |= OBJ_PUT_VISIBLE
+        if miss_fast:
+            self.value.flags |= OBJ_PUT_MISS_FAST
         if if_version is not None:
             self.value.flags |= OBJ_PUT_IF_VERSION
             self.value.if_version = to_version(if_version)
@@ -67,20 +62,17 @@ cdef class PutOptions:
             self.name = to_stored_name(key)
             self.value.name = self.name
 
-    cdef int set_retention(self, bint keep, bint cache, replicas) except -1:
+    cdef int set_retention(self, bint cache, replicas, bint durable) except -1:
         replicas = PyNumber_Index(replicas)
         if not 1 <= replicas <= OBJ_REPLICAS_MAX:
             raise ValueError(f"replicas is {replicas}, not from 1 to {OBJ_REPLICAS_MAX}")
-        if replicas > 1 and not keep:
+        if cache and replicas > 1:
             raise ValueError("replicas are kept, which excludes keep=False and cache=True")
+        if cache and durable:
+            raise ValueError("a durable object is kept, which excludes keep=False and cache=True")
         self.value.replicas = replicas
-        if keep:
-            self.value.flags |= OBJ_PUT_KEEP
         if cache:
             self.value.flags |= OBJ_PUT_CACHE
+        if durable:
+            self.value.flags |= OBJ_PUT_DURABLE
         return 0
-
-    cdef bint has_slow_seal(self):
-        """Whether the seal waits for other nodes or for storage."""
-        return (self.value.replicas > 1
-                or (self.value.flags & ~(OBJ_PUT_KEEP | OBJ_PUT_CACHE)) != 0)

@@ -63,7 +63,7 @@ cdef class RangeCall(Call):
         self.kind = OTHER_CALL
         self.count = len(ranges)
         self.timeout_ms = to_ms(timeout)
-        self.flags = ((0 if waits else OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS)
+        self.flags = ((0 if waits or miss_fast else OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS)
                       | (OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP if clip else 0)
                       | (OBJ_RANGE_MISS_FAST if miss_fast else 0)
                       | (OBJ_RANGE_METADATA if in_metadata else 0))
@@ -152,7 +152,7 @@ cdef uint64_t first_read_bytes(Client client):
 
 
 cdef object read_whole(Client client, key, timeout, bint if_exists):
-    """Returns an object's data, or None if the caller must search for the object."""
+    """Returns an object's data."""
     cdef obj_range entry
     cdef obj_range_options options = default_range_options
     cdef int32_t timeout_ms = ARRIVAL_MS if timeout is Ellipsis else to_ms(timeout)
@@ -172,10 +172,7 @@ cdef object read_whole(Client client, key, timeout, bint if_exists):
         status = read_ranges_now(client, client.range_session(), &entry, 1, timeout_ms, &options,
                                  message)
         if status != OBJ_OK:
-            error = _errors.of_range(status, message[0], key, waits, timeout_ms != 0)
-            if waits or if_exists or not isinstance(error, _errors.NotFoundError):
-                raise error
-            return None
+            raise _errors.from_status(status, message[0], key, waits and timeout_ms != 0)
         if entry.object_bytes <= entry.size_bytes:
             break
         entry.size_bytes = entry.object_bytes

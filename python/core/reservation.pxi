@@ -14,7 +14,6 @@ cdef class Reservation:
     cdef object key
     cdef object given  # a weak reference to the memoryview of `memory`
     cdef Client client
-    cdef bint is_slow  # whether the seal waits for other nodes
     cdef int32_t timeout_ms
 
     def __dealloc__(self):
@@ -74,14 +73,9 @@ cdef class Reservation:
         self.session = None
 
     cdef int run_seal(self, Session session) except 1:
-        """Seals in a way that Ctrl-C can interrupt, if the seal may take long."""
+        """Seals in a way that Ctrl-C can interrupt, since the seal may wait for the leader."""
         cdef int status
-        cdef Request request
-        if not self.is_slow:
-            with nogil:
-                status = obj_seal(session.client, &self.buffer)
-            return status
-        request = Request.__new__(Request)
+        cdef Request request = Request.__new__(Request)
         request.is_change = True
         with nogil:
             status = obj_seal_async(session.client, &self.buffer, &request.handle)

@@ -93,7 +93,7 @@ def make_ticket_ahead(Client client not None, key, Ticket beside):
 
 # By enum obj_place.
 cdef tuple PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage",
-                     "remote memory", "remote storage", "shared storage")
+                     "remote memory", "remote storage", "shared storage", "lost")
 
 
 def look_up(Client client not None, tuple keys not None, timeout, type presence not None,
@@ -116,7 +116,7 @@ def look_up(Client client not None, tuple keys not None, timeout, type presence 
                            | (0 if is_use else OBJ_LOOKUP_NO_USE))
     with nogil:
         status = obj_lookup_with(session.client, ids, count, timeout_ms, flags, found, versions)
-    if status != OBJ_OK and status != OBJ_ETIMEOUT:
+    if status not in (OBJ_OK, OBJ_ETIMEOUT, OBJ_ELOST):
         raise failure(status, None)
     return presences(presence, found, versions, count), status != OBJ_OK
 

@@ -6,7 +6,7 @@ from typing import Any, TypeVar, cast
 
 from objd import _core, _errors, _reports
 from objd._calls import _awaiting, _batches, _parts, _steps, _updates, _writes
-from objd._core import SEARCH_SECONDS, Client, Id, Pin, Ticket
+from objd._core import Client, Id, Pin, Ticket
 from objd._device import _devices
 from objd._reads import _listing, _lookup, _ranges
 from objd._reads._value_reads import ValueRead
@@ -136,7 +136,7 @@ class AsyncStore:
         """Like Store.lookup()."""
         call = _core.LookupCall(_batches.several(keys), timeout, _lookup.Presence, miss_fast)
         await _awaiting.run(self._store, [call])
-        if call.status not in (_errors.OK, _errors.TIMEOUT):
+        if call.status not in (_errors.OK, _errors.TIMEOUT, _errors.LOST):
             raise _errors.from_status(call.status, call.message, None)
         return call.take_results()
 
@@ -171,35 +171,35 @@ class AsyncStore:
                             miss_fast)
         return await self._read(read.into(ranges, self._store))
 
-    async def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
+    async def put(self, key: str | Id, value: object, *, timeout: float | None = 30.0,
                   keep: bool | None = None, cache: bool = False, scope: str | None = None,
                   ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
                   durable: bool = False, replace: bool = False, visible: bool = False,
-                  if_version: int | None = None) -> None:
+                  miss_fast: bool = False, if_version: int | None = None) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
         batch = _writes.puts([(key, value)], _encoding.encode, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable, replace, visible, if_version)
+                             exclusive, replicas, durable, replace, miss_fast, if_version)
         await self._write(batch, False)
 
     async def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
-                       timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                       timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                        scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                       replicas: int = 1, durable: bool = False,
-                       replace: bool = False, visible: bool = False) -> _writes.Outcomes:
+                       replicas: int = 1, durable: bool = False, replace: bool = False,
+                       visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Like Store.put_many()."""
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
-                             replicas, durable, replace, visible)
+                             replicas, durable, replace, miss_fast)
         return await self._write(batch, return_exceptions)
 
     async def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
-                          timeout: float | None = 10.0, keep: bool | None = None,
+                          timeout: float | None = 30.0, keep: bool | None = None,
                           cache: bool = False, scope: str | None = None, ttl: float | None = None,
                           exclusive: bool = False, replicas: int = 1,
                           durable: bool = False, replace: bool = False,
-                          visible: bool = False) -> _writes.Outcomes:
+                          visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Like Store.put_buffers()."""
         batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable, replace, visible)
+                             exclusive, replicas, durable, replace, miss_fast)
         return await self._write(batch, return_exceptions)
 
     async def delete(self, key: str | Id) -> None:
@@ -291,44 +291,32 @@ class AsyncStore:
     async def _pin_batch(self, keys: tuple[_GetKey, ...], terms: _parts.Terms,
                          kinds: _parts.Tolerated) -> list[Pin | Exception]:
         self._store._check_open()
-        deadline, must_exist, if_exists = terms
+        deadline, if_exists, awaits_rebuilds = terms
         slots: list[_batches.Slot] = [_errors.OK] * len(keys)
-        follows_search = False
         try:
             while asked := [index for index, slot in enumerate(slots) if isinstance(slot, int)]:
-                is_search = must_exist and not follows_search
-                seconds = SEARCH_SECONDS if is_search else deadline.seconds()
-                call = _core.get_call(tuple(keys[index] for index in asked), seconds,
-                                      if_exists or follows_search)
+                seconds = deadline.seconds()
+                call = _core.get_call(tuple(keys[index] for index in asked), seconds, if_exists)
                 await _awaiting.run(self._store, [call])
                 if call.status == _errors.OK and len(asked) == len(keys):
                     return call.take_results()
                 _batches.store_results(slots, asked, call.take_results())
-                failed = {index: status for index in asked
-                          if isinstance(status := slots[index], int)}
-                final = [index for index, status in failed.items() if status != _errors.TIMEOUT
-                         and not (follows_search and status == _errors.NOT_FOUND)]
-                if not must_exist or (is_search and deadline.left() == 0):
-                    final += sorted(failed.keys() - final)
-                waited = seconds > 0 and not must_exist and not if_exists
-                for index in final:
-                    error = _errors.from_status(failed[index], call.message, keys[index], waited)
-                    _batches.fail(slots, index, error, kinds)
-                if len(final) < len(failed):
+                waited = seconds > 0 and not if_exists
+                for index in asked:
+                    if isinstance(status := slots[index], int) \
+                            and not (awaits_rebuilds and status == _errors.LOST):
+                        error = _errors.from_status(status, call.message, keys[index], waited)
+                        _batches.fail(slots, index, error, kinds)
+                if _errors.LOST in slots:
                     _batches.drop_pins(slots, asked)
-                follows_search = is_search
+                if_exists = awaits_rebuilds = False
             return [slot for slot in slots if not isinstance(slot, int)]
         finally:
             slots.clear()  # a stored traceback must not hold pins
 
     async def exists(self, key: str | Id) -> bool:
         """Like Store.exists()."""
-        import asyncio  # slow to import, but the caller has already imported it
-
-        deadline = _batches.Deadline(SEARCH_SECONDS)
-        while (found := (await self.lookup([key]))[0]).place == "nowhere" and deadline.left() > 0:
-            await asyncio.sleep(_lookup.SEARCH_PAUSE_SECONDS)
-        return bool(found)
+        return _lookup.truth_of((await self.lookup([key]))[0], key)
 
     async def describe(self, key: str | Id, *, cluster: bool = False) -> _listing.Entry:
         """Like Store.describe(). It runs in the loop's executor."""
@@ -336,7 +324,8 @@ class AsyncStore:
 
         return _listing.Entry(*await asyncio.to_thread(_core.describe, self._store, key, cluster))
 
-    async def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
+    async def delete_prefix(self, prefix: str, *, force: bool = False,
+                            partial: bool = False) -> int:
         """Like Store.delete_prefix(). The loop's executor deletes each page of names.
 
         A cancelled call begins no further page.
@@ -346,20 +335,21 @@ class AsyncStore:
         pages, deleted = _listing.pages_to_delete(self._store, prefix, force), 0
         while not pages.done:
             deleted += await asyncio.to_thread(pages.delete_next)
-        _listing.warn_of_undeleted(pages, prefix)
+        _listing.check_deleted(pages, prefix, partial)
         return deleted
 
-    def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
-             delimiter: str | None = None) -> AsyncIterator[_listing.Entry]:
+    def iter(self, prefix: str | None = None, *, cluster: bool = True, after: str | None = None,
+             delimiter: str | None = None, partial: bool = False) -> AsyncIterator[_listing.Entry]:
         """Like Store.iter(), for `async for`. The loop's executor fetches each page."""
-        return _listing.Listing(self._store, prefix, cluster, after, delimiter).async_entries()
+        listing = _listing.Listing(self._store, prefix, cluster, after, delimiter, partial)
+        return listing.async_entries()
 
     # This is last, because it hides the built-in type from the annotations that follow it.
-    async def list(self, prefix: str | None = None, *, cluster: bool = False,
+    async def list(self, prefix: str | None = None, *, cluster: bool = True,
                    after: str | None = None, limit: int | None = None,
-                   delimiter: str | None = None) -> list[_listing.Entry]:
+                   delimiter: str | None = None, partial: bool = False) -> list[_listing.Entry]:
         """Like Store.list(). It runs in the loop's executor, to its end even if it is cancelled."""
         import asyncio  # slow to import, but the caller has already imported it
 
-        listing = _listing.Listing(self._store, prefix, cluster, after, delimiter)
+        listing = _listing.Listing(self._store, prefix, cluster, after, delimiter, partial)
         return await asyncio.to_thread(listing.take, limit)

@@ -43,32 +43,36 @@ class BaseStore(Client):
         """The path of the daemon's socket; None if libobj's default path is used."""
         return self._socket
 
-    def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
+    def put(self, key: Key, value: object, *, timeout: float | None = 30.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
             ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
             durable: bool = False, replace: bool = False, visible: bool = False,
-            if_version: int | None = None, rebuild: Callable[[], object] | None = None) -> None:
+            miss_fast: bool = False, if_version: int | None = None,
+            rebuild: Callable[[], object] | None = None) -> None:
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
-        protocol 5, with its arrays and tensors out of band. Raises ExistsError if the key is taken,
-        and MemoryError if there is no room.
+        protocol 5, with its arrays and tensors out of band. Raises ExistsError if any node has the
+        key, and MemoryError if there is no room. Once it has returned, all nodes find the object.
 
         The object is kept until it is deleted, its `scope` ends or `ttl` seconds have passed. With
-        keep=False, a full node without storage may drop it; with cache=True, any full node may. Of
-        several `exclusive` puts of a key in the cluster, one succeeds. The call returns when
-        `replicas` nodes hold the object; with durable=True, when each has it in storage.
+        cache=True, a full node may drop it. The call returns when `replicas` nodes hold the object;
+        with durable=True, when each has it in storage.
+
+        A put waits for an unsealed object of its key, and at least 5 s for a leader or a failed
+        node. With `miss_fast` it raises ExistsError or UnavailableError at once instead.
 
         With replace=True it takes the place of the key's object on all nodes, and readers get the
         old value or the new one. `if_version` replaces only that version, and 0 only a key that
-        does not exist; otherwise it raises ExistsError. With visible=True the call returns when a
-        lookup on any node finds the object, as replacing, exclusive and replicated puts always do.
+        does not exist; otherwise it raises ExistsError, or LostError if the object is lost.
 
         If the last copy is lost, a thread of this process calls `rebuild()` and puts the result,
         and gets wait for that. The process needs an open store of a running daemon for it.
+
+        `keep`, `exclusive` and `visible` describe every put. keep=False means cache=True.
         """
         options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
-                             visible, if_version)
+                             miss_fast, if_version)
         if rebuild is not None and not callable(rebuild):
             raise TypeError(f"rebuild is a function, not {type(rebuild).__name__}")
         if rebuild is not None and (cache or keep is False):
@@ -77,21 +81,21 @@ class BaseStore(Client):
         if DeviceBytes.in_use and DeviceBytes in map(type, parts):
             self._write(_writes.puts([(key, value)], lambda *_: (parts, metadata), timeout, keep,
                                      cache, scope, ttl, exclusive, replicas, durable, replace,
-                                     visible, if_version), False)
+                                     miss_fast, if_version), False)
         else:
             self._put(key, parts, metadata, timeout, options)  # type: ignore[arg-type]
         if rebuild is None:
             _rebuild.forget(key)
         else:
             scope = os.environ.get("OBJD_SCOPE", "") if scope is None else scope
-            others = {"ttl": ttl, "exclusive": exclusive, "replicas": replicas, "durable": durable}
+            others = {"ttl": ttl, "replicas": replicas, "durable": durable}
             _rebuild.remember(_rebuild.Recipe(key, rebuild, scope, others))
 
     def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
-                 timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                 timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                  scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                 replicas: int = 1, durable: bool = False,
-                 replace: bool = False, visible: bool = False) -> _writes.Outcomes:
+                 replicas: int = 1, durable: bool = False, replace: bool = False,
+                 visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Stores the values of a mapping, or of (key, value) pairs, as one batch.
 
         The options are those of put(), but for `rebuild` and `if_version`; one `timeout` covers the
@@ -100,34 +104,34 @@ class BaseStore(Client):
         reuse its buffers, so its items are copied first; those of a dict or a list are not.
         """
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
-                             replicas, durable, replace, visible)
+                             replicas, durable, replace, miss_fast)
         return self._write(batch, return_exceptions)
 
     def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
-                    timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                    timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                     scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                    replicas: int = 1, durable: bool = False,
-                    replace: bool = False, visible: bool = False) -> _writes.Outcomes:
+                    replicas: int = 1, durable: bool = False, replace: bool = False,
+                    visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Like put_many(), but each value is a list of contiguous buffers, which are concatenated.
 
         Tensors and DLPack objects are buffers too. They are copied once, straight into the store.
         get() returns such an object as a memoryview.
         """
         batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable, replace, visible)
+                             exclusive, replicas, durable, replace, miss_fast)
         return self._write(batch, return_exceptions)
 
-    def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
+    def create(self, key: Key, size: int, *, timeout: float | None = 30.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
                ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
                durable: bool = False, replace: bool = False, visible: bool = False,
-               if_version: int | None = None) -> Draft:
+               miss_fast: bool = False, if_version: int | None = None) -> Draft:
         """Reserves an object of `size` bytes, and returns a Draft to be filled in place.
 
-        The options are those of put().
+        The options are those of put(). The seal may raise ExistsError too.
         """
         options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
-                             visible, if_version)
+                             miss_fast, if_version)
         size = operator.index(size)
         if size < 0:
             raise ValueError(f"the size is negative: {size}")
@@ -152,11 +156,10 @@ class BaseStore(Client):
         a memoryview.
 
         With a timeout, get() waits that long for the object to be put and to arrive; 0 finds only
-        what is in this node's memory. Without one, it raises KeyError if no node has the object
-        within 0.1 s, and otherwise waits up to 60 s for it.
+        what is in this node's memory. With `if_exists` or without a timeout, it waits for no put,
+        and raises KeyError at once if no node has the object. One that exists has 60 s by default.
 
-        With `if_exists`, it waits for no put: it raises KeyError as soon as the directory knows of
-        no copy. The directory hears of a put shortly after the put; a ticket finds it at once.
+        A lost object raises LostError, also with `default`.
         """
         if positional:
             timeout = _batches.timeout_of_get(positional, timeout)

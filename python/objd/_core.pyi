@@ -5,7 +5,6 @@ from types import EllipsisType
 from typing import Any, final
 
 version: str
-SEARCH_SECONDS: float
 SHARED_PINS_MAX: int
 THREADED_COPY_BYTES: int
 ARRIVAL_SECONDS: float
@@ -70,7 +69,7 @@ class Reservation:
 class PutOptions:
     def __new__(cls, key: str | Id | None, keep: bool | None, cache: bool, scope: str | None,
                 ttl: float | None, exclusive: bool, replicas: int,
-                durable: bool = False, replace: bool = False, visible: bool = False,
+                durable: bool = False, replace: bool = False, miss_fast: bool = False,
                 if_version: int | None = None) -> PutOptions: ...
 
 class Client:
@@ -132,8 +131,7 @@ class Pages:
     def done(self) -> bool: ...
     @property
     def gaps(self) -> int: ...
-    def list_next(self, cluster: bool, limit: int | None = None,
-                  with_missing: bool = False) -> list[tuple[Any, ...]]: ...
+    def list_next(self, cluster: bool, limit: int | None = None) -> list[tuple[Any, ...]]: ...
     def delete_next(self) -> int: ...
 
 class Call:

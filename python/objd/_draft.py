@@ -36,7 +36,7 @@ class Draft:
         """Makes the object visible and immutable, and releases `data`.
 
         Arrays and slices that still refer to the bytes get a private copy of them. Delete those
-        first to save that copy.
+        first to save that copy. Raises ExistsError if another node has put the key meanwhile.
         """
         self._release_data()
         self._reservation.seal()

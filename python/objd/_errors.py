@@ -51,7 +51,7 @@ class TooLargeError(StoreFullError):
 
 
 class ExistsError(Error, FileExistsError):
-    """The key is taken, or its object has another version than the call has named."""
+    """Some node has the key, or its object has another version than the call has named."""
 
 
 class DisconnectedError(Error, ConnectionError):
@@ -94,8 +94,7 @@ class LostError(Error, OSError):
     """The last copy of a kept object is gone. The message names its node."""
 
 
-class NotFoundAndLostError(LostError, NotFoundError):
-    """A range read that does not wait for a put found that its object is lost."""
+NotFoundAndLostError = LostError  # a second public name; a lost object is never "not found"
 
 
 class RangeError(Error, IndexError):
@@ -150,10 +149,3 @@ def from_status(status: int, message: str, key: object, waited: bool = False,
     error = kind(message, key)
     error.outcome_unknown = outcome_unknown
     return error
-
-
-def of_range(status: int, message: str, key: object, waits: bool, has_time: bool) -> Exception:
-    """Like from_status(). For a read that waits for no put, a lost object is also missing."""
-    if status == LOST and not waits:
-        return NotFoundAndLostError(message, key)
-    return from_status(status, message, key, waits and has_time)

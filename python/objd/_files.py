@@ -24,11 +24,10 @@ from typing import Any
 
 from objd._calls._batches import Deadline
 from objd._core import Id, bytes_to_fill
-from objd._errors import (
-    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
-from objd._folders import Folders, is_gone, is_mark
+from objd._errors import Error, ExistsError, LostError, NotFoundError, ScopeEndedError
+from objd._folders import Folders, is_mark
 from objd._orphans import SCOPE_PREFIX, Intent, Orphans
-from objd._reads._listing import Entry, Gap
+from objd._reads._listing import Entry, Gap, is_gone
 from objd._replicas import Replicas
 from objd._scope import Scope
 from objd._store import Store
@@ -58,18 +57,6 @@ def stale(name: str) -> OSError:
     return OSError(errno.ESTALE, "the file was replaced or removed while it was open", name)
 
 
-@contextlib.contextmanager
-def plain_losses() -> Iterator[None]:
-    """Reports a lost file as a plain LostError, which is no KeyError.
-
-    The callers of fsspec and Zarr take any KeyError to mean that the file was never written.
-    """
-    try:
-        yield
-    except NotFoundAndLostError as error:
-        raise LostError(error.args[0], error.key) from None
-
-
 def has_parts(entry: Entry) -> bool:
     return (entry.scope or "").startswith(SCOPE_PREFIX)
 
@@ -93,9 +80,18 @@ class Version:
     scope: str = ""  # of the parts, if it has any
     part_size: int = 0
     state: int = State.WHOLE
+    is_lost: bool = False  # its size is then that of its object, which may be a manifest
 
     def manifest(self) -> memoryview:
         return memoryview(MANIFEST.pack(MAGIC, self.size, self.part_size, self.state))
+
+
+def _from_entry(entry: Entry) -> Version:
+    return Version(str(entry.name), entry.version, entry.size, is_lost=entry.state == "lost")
+
+
+def _lost(name: str) -> LostError:
+    return LostError("the file is lost, since its last copy is gone: write or remove it", name)
 
 
 def _from_manifest(entry: Entry, data: bytes) -> Version:
@@ -163,7 +159,13 @@ class Files:
         is_old_folder = not self.is_directory(collapsed) and self.is_directory(path)
         return path if is_old_folder and self.find(collapsed) is None else collapsed
 
+    def are_taken(self, names: list[str]) -> list[bool]:
+        """Tells for each name whether it has an object, which may be lost."""
+        return [found.place == "lost" or bool(found)
+                for found in self.store.lookup(names, self.timeout)]
+
     def find(self, name: str) -> Version | None:
+        """A lost file is found too."""
         found = self._current(name)
         if found is None or found.state != State.REMOVED:
             return found
@@ -173,12 +175,11 @@ class Files:
 
     def need(self, name: str) -> Version:
         """Raises LostError for a lost file, which Zarr must not take for an unwritten chunk."""
-        if (found := self.find(name)) is not None:
-            return found
-        if name:
-            with contextlib.suppress(NotFoundError), plain_losses():
-                self.store.read_range(name, 0, 0, self.timeout, if_exists=True)
-        raise os_error(errno.ENOENT, name)
+        if (found := self.find(name)) is None:
+            raise os_error(errno.ENOENT, name)
+        if found.is_lost:
+            raise _lost(name)
+        return found
 
     def find_listed(self, entries: list[Entry]) -> list[Version]:
         """Returns the files among the entries, and reads their manifests together."""
@@ -189,7 +190,7 @@ class Files:
             return_exceptions=True, if_version=[each.version for each in wanted])))
         found = []
         for entry in entries:
-            file: Version | None = Version(str(entry.name), entry.version, entry.size)
+            file: Version | None = _from_entry(entry)
             if (data := manifests.get(entry.id)) is not None:
                 file = _from_manifest(entry, data) if isinstance(data, bytes) else None
                 if file is None or file.state == State.REMOVED:
@@ -216,6 +217,8 @@ class Files:
         try:
             self.store.read_ranges_into(ranges, self.timeout, if_exists=True,
                                         if_version=None if file.scope else file.number)
+        except LostError as error:
+            raise LostError(error.args[0], file.name) from None
         except (ExistsError, NotFoundError):
             if self.find(file.name) == file:
                 raise LostError("a part of this file is gone", file.name) from None
@@ -267,18 +270,22 @@ class Files:
         deadline = Deadline(self.timeout)
         while True:
             old = self._current(name)
-            number = 0 if old is None else old.number
-            if if_version not in (None, 0 if old and old.state == State.REMOVED else number):
+            number: int | None = 0 if old is None else old.number
+            if old is not None and old.is_lost:
+                if if_version is not None:
+                    raise _lost(name)
+                number = None  # no version compares with it, but only one put takes its place
+            elif if_version not in (None, 0 if old and old.state == State.REMOVED else number):
                 raise os_error(errno.EEXIST, name) if if_version == 0 else stale(name)
             try:
                 with self._ending(old, scope):
                     self.run_put(functools.partial(self.store.put, name, data, if_version=number),
                                  scope)
                 return
-            except ExistsError:
+            except (ExistsError, LostError):  # it has changed since the look
                 if deadline.left() == 0:
                     raise
-                time.sleep(_RETRY_SECONDS)  # the other put may be unsealed
+                time.sleep(_RETRY_SECONDS)
 
     def remove(self, name: str) -> bool:
         """Returns False if there is no such file."""
@@ -386,18 +393,25 @@ class Files:
 
     def _current(self, name: str) -> Version | None:
         while (entry := self._describe(name)) is not None:
-            if not has_parts(entry):
-                return Version(name, entry.version, entry.size)
-            with contextlib.suppress(ExistsError, NotFoundError):  # replaced meanwhile
+            if not has_parts(entry) or entry.state == "lost":
+                return dataclasses.replace(_from_entry(entry), name=name)
+            with contextlib.suppress(ExistsError, LostError, NotFoundError):  # changed meanwhile
                 data = self.store.read_range(name, 0, MANIFEST.size, self.timeout, if_exists=True,
                                              if_version=entry.version)
                 return _from_manifest(entry, data)
         return None
 
     def _describe(self, name: str) -> Entry | None:
-        with contextlib.suppress(NotFoundError):
+        try:
             if name and (entry := self.store.describe(name, cluster=True)).state != "creating":
                 return entry
+        except NotFoundError:
+            pass
+        except LostError:  # only a listing has the entry of a lost file
+            for entry in self.folders.survey(name, limit=1)[0]:
+                if entry.name == name:
+                    return entry
+            raise
         return None
 
 
@@ -484,8 +498,7 @@ class Upload:
             files.orphans.sweep()
             self._scope = files.new_scope()
         part = {_part(self._scope.name, self._parts): [self._pending(), rest]}
-        files.run_put(functools.partial(files.store.put_buffers, part, visible=True),
-                      self._scope.name)
+        files.run_put(functools.partial(files.store.put_buffers, part), self._scope.name)
         self._parts += 1
         if self._buffer is not None:
             self._buffer.seek(0)

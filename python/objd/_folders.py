@@ -9,8 +9,8 @@ import time
 
 from objd._calls._batches import Deadline
 from objd._core import Id, gap_text
-from objd._errors import Error, LostError, NotFoundError, UnavailableError
-from objd._reads._listing import Entry, Gap, Listing
+from objd._errors import Error, NotFoundError, UnavailableError
+from objd._reads._listing import Entry, Gap, Listing, error_of_gaps, is_gone, with_advice
 from objd._reports import unwatched_losses
 from objd._store import Store
 
@@ -26,10 +26,6 @@ def is_mark(entry: Entry) -> bool:
     return _MARK_AT_END.search(str(entry.name)) is not None
 
 
-def is_gone(entry: Entry) -> bool:
-    return entry.state in ("missing", "lost")
-
-
 @dataclasses.dataclass(frozen=True, slots=True)
 class Folders:
     """With `partial`, no call waits or fails for what is not there."""
@@ -41,11 +37,11 @@ class Folders:
     def survey(self, prefix: str, delimiter: str | None = None,
                limit: int | None = None) -> tuple[list[Entry], Gap]:
         """Lists at once, with the marks and with the files that are missing or lost."""
-        listing = Listing(self.store, prefix, True, None, delimiter, with_missing=True)
+        listing = Listing(self.store, prefix, True, None, delimiter, partial=True, warns=False)
         return listing.take(limit), listing.gaps
 
     def entries(self, prefix: str, delimiter: str | None = None) -> list[Entry]:
-        """Unlike Store.list(), it waits for a silent node, and includes lost files."""
+        """Unlike Store.list(), it waits for a silent node, and leaves the marks out."""
         return [each for each in self._whole(prefix, delimiter, Deadline(self.timeout))
                 if not is_mark(each)]
 
@@ -75,7 +71,7 @@ class Folders:
             if not gaps:
                 return found
             if Gap.CRASH in gaps:
-                raise LostError(_with_advice(gap_text(gaps)), prefix)
+                raise error_of_gaps(gaps, prefix)
             self._pause(deadline, prefix, gap_text(gaps))
 
     def _mark_over(self, folder: str) -> Entry | None:
@@ -88,8 +84,6 @@ class Folders:
                 try:
                     data = self.store.read_range(mark.id, 0, mark.size, self.timeout,
                                                  if_exists=True)
-                except LostError:
-                    return mark
                 except NotFoundError:
                     continue
                 except Error:
@@ -102,12 +96,8 @@ class Folders:
     @staticmethod
     def _pause(deadline: Deadline, prefix: str, why: str) -> None:
         if deadline.left() == 0:
-            raise UnavailableError(_with_advice(why), prefix)
+            raise UnavailableError(with_advice(why), prefix)
         time.sleep(min(deadline.left(), _RELIST_SECONDS))
-
-
-def _with_advice(why: str) -> str:
-    return f"{why}; the option `partial` takes what is there"
 
 
 class Absences:

@@ -74,7 +74,7 @@ def run(path: str, scope: str, witness: str) -> None:
         os.write(tell, b"+")
         while True:
             with contextlib.suppress(TimedOutError, UnavailableError):
-                if not store.exists(Id.from_hex(witness)):
+                if store.lookup([Id.from_hex(witness)])[0].place in ("nowhere", "lost"):
                     return
             with contextlib.suppress(OSError):  # closed probes stay in the backlog
                 for _ in range(socket.SOMAXCONN):

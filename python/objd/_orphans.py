@@ -81,7 +81,7 @@ class Orphans:
         try:
             self.store.read_range(_trail(scope), 0, 0, _SETTLE_SECONDS, if_exists=True)
         except Error as error:
-            return isinstance(error, LostError) or not isinstance(error, NotFoundError)
+            return not isinstance(error, NotFoundError)
         return True
 
     def leave_trail(self, intent: Intent) -> bool:
@@ -104,7 +104,8 @@ class Orphans:
         if key in _swept and now < _swept[key] + self.grace:
             return
         _swept[key] = now
-        for entry in Listing(self.store, INTENTS, True, None, None, with_missing=True).take(None):
+        listing = Listing(self.store, INTENTS, True, None, None, partial=True, warns=False)
+        for entry in listing.take(None):
             if entry.owner not in (None, os.geteuid()) or entry.state == "missing":
                 continue
             with contextlib.suppress(Error, OSError):
@@ -129,7 +130,7 @@ class Orphans:
         return True
 
     def _is_over(self, intent: Intent) -> bool:
-        return self.store.lookup([intent.lease], _SETTLE_SECONDS)[0].place == "nowhere"
+        return self.store.lookup([intent.lease], _SETTLE_SECONDS)[0].place in ("nowhere", "lost")
 
     def _read(self, key: Id) -> tuple[Intent | None, int]:
         """Also returns the object's version, or 0 if there is none."""
@@ -137,8 +138,6 @@ class Orphans:
             entry = self.store.describe(key, cluster=True)
             data = self.store.read_range(key, 0, entry.size, _SETTLE_SECONDS, if_exists=True,
                                          if_version=entry.version)
-        except LostError:
-            raise
         except NotFoundError:
             return None, 0
         with contextlib.suppress(ValueError, TypeError, AttributeError):
@@ -156,4 +155,4 @@ class Orphans:
         return self._put(intent.lease, b"", holder, replicas=1, durable=False)
 
     def _put(self, key: str | Id, data: bytes, scope: str, **options: Any) -> None:
-        self.store.put_buffers({key: [data]}, visible=True, **self.put_options(scope) | options)
+        self.store.put_buffers({key: [data]}, **self.put_options(scope) | options)

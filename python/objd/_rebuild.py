@@ -46,8 +46,7 @@ class _Store(Protocol):
     def close(self) -> None: ...
 
     def put(self, key: str | Id, value: object, *, timeout: float, scope: str, ttl: float | None,
-            exclusive: bool, replicas: int, durable: bool,
-            rebuild: Callable[[], object]) -> None: ...
+            replicas: int, durable: bool, rebuild: Callable[[], object]) -> None: ...
 
 
 @dataclasses.dataclass

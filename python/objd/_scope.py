@@ -50,50 +50,51 @@ class Scope:
         """The name by which processes on any node open the scope."""
         return self._name
 
-    def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
+    def put(self, key: str | Id, value: object, *, timeout: float | None = 30.0,
             keep: bool | None = None, cache: bool = False, ttl: float | None = None,
             exclusive: bool = False, replicas: int = 1, durable: bool = False,
-            replace: bool = False, visible: bool = False, if_version: int | None = None,
-            rebuild: Callable[[], object] | None = None) -> None:
+            replace: bool = False, visible: bool = False, miss_fast: bool = False,
+            if_version: int | None = None, rebuild: Callable[[], object] | None = None) -> None:
         """Like Store.put(), into this scope."""
         self._check_open()
         self._store.put(key, value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
                         ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
-                        replace=replace, visible=visible, if_version=if_version, rebuild=rebuild)
+                        replace=replace, miss_fast=miss_fast, if_version=if_version,
+                        rebuild=rebuild)
 
     def put_many(self, items: Items, *, return_exceptions: bool = False,
-                 timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                 timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                  ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-                 durable: bool = False, replace: bool = False, visible: bool = False) -> Outcomes:
+                 durable: bool = False, replace: bool = False, visible: bool = False,
+                 miss_fast: bool = False) -> Outcomes:
         """Like Store.put_many(), into this scope."""
         self._check_open()
         return self._store.put_many(items, timeout=timeout, keep=keep, cache=cache,
                                     scope=self._name, ttl=ttl, exclusive=exclusive,
                                     replicas=replicas, durable=durable, replace=replace,
-                                    visible=visible, return_exceptions=return_exceptions)
+                                    miss_fast=miss_fast, return_exceptions=return_exceptions)
 
-    def create(self, key: str | Id, size: int, *, timeout: float | None = 10.0,
+    def create(self, key: str | Id, size: int, *, timeout: float | None = 30.0,
                keep: bool | None = None, cache: bool = False, ttl: float | None = None,
                exclusive: bool = False, replicas: int = 1, durable: bool = False,
-               replace: bool = False, visible: bool = False,
+               replace: bool = False, visible: bool = False, miss_fast: bool = False,
                if_version: int | None = None) -> Draft:
         """Like Store.create(), in this scope."""
         self._check_open()
         return self._store.create(key, size, timeout=timeout, keep=keep, cache=cache,
                                   scope=self._name, ttl=ttl, exclusive=exclusive, replicas=replicas,
-                                  durable=durable, replace=replace, visible=visible,
+                                  durable=durable, replace=replace, miss_fast=miss_fast,
                                   if_version=if_version)
 
-    def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
+    def put_ref(self, value: object, *, timeout: float | None = 30.0, keep: bool | None = None,
                 cache: bool = False, ttl: float | None = None, exclusive: bool = False,
                 replicas: int = 1, durable: bool = False, visible: bool = False,
-                rebuild: Callable[[], object] | None = None) -> Ref:
+                miss_fast: bool = False, rebuild: Callable[[], object] | None = None) -> Ref:
         """Like Store.put_ref(), into this scope."""
         self._check_open()
         reference = new_ref(self._store)
         self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, ttl=ttl,
-                 exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
-                 rebuild=rebuild)
+                 replicas=replicas, durable=durable, miss_fast=miss_fast, rebuild=rebuild)
         return reference
 
     def end(self) -> None:

@@ -39,18 +39,18 @@ class Store(BaseStore):
         """The store's calls as coroutines: `await store.aio.get(key)`."""
         return AsyncStore(self)
 
-    def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
+    def put_ref(self, value: object, *, timeout: float | None = 30.0, keep: bool | None = None,
                 cache: bool = False, scope: str | None = None, ttl: float | None = None,
                 exclusive: bool = False, replicas: int = 1, durable: bool = False,
-                visible: bool = False, rebuild: Callable[[], object] | None = None) -> Ref:
+                visible: bool = False, miss_fast: bool = False,
+                rebuild: Callable[[], object] | None = None) -> Ref:
         """Like put() under a random id. The object is freed when this process drops the result.
 
         Without a `scope` of yours it is also freed after the process is killed; see Ref.
         """
         return put_ref(self, scope, lambda key, chosen: self.put(
             key, value, timeout=timeout, keep=keep, cache=cache, scope=chosen, ttl=ttl,
-            exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
-            rebuild=rebuild))
+            replicas=replicas, durable=durable, miss_fast=miss_fast, rebuild=rebuild))
 
     def scope(self, name: str, *, grace: float | None = None, lasting: bool | None = None,
               quota: int | None = None) -> Scope:
@@ -124,9 +124,10 @@ class Store(BaseStore):
         """Replaces the value by `function(value)` atomically, and returns the new value.
 
         If another writer comes first, `function` is called again with that writer's value. It waits
-        for no put: a missing key has the value `default`, or raises KeyError. `timeout` covers all
-        attempts, and then raises TimeoutError. `options` are those of put(). Any other error of the
-        put is raised, and its `outcome_unknown` says whether the update may have taken effect.
+        for no put: a missing key has the value `default`, or raises KeyError. A lost one raises
+        LostError. `timeout` covers all attempts, and then raises TimeoutError. `options` are those
+        of put(). Any other error of the put is raised, and its `outcome_unknown` says whether the
+        update may have taken effect.
         """
         attempts = _updates.Attempts(key, timeout)
         while True:
@@ -197,14 +198,17 @@ class Store(BaseStore):
 
         Each answer is a Presence, which also has the object's `version`. The call takes one round
         trip to the directory, moves no data and waits for no put. `timeout` is for the directory's
-        answer. With `miss_fast`, an object is absent at once if the directory is away, or if it is
-        not kept and its holder is away.
+        answer. With `miss_fast`, an object is absent at once if the directory is away, if it is
+        lost, or if it is a cache object whose holder is away.
         """
         return _lookup.lookup(self, _several(keys), timeout, miss_fast)
 
     def exists(self, key: Key) -> bool:
-        """Returns whether any node has the object, as `store[key]` would find it."""
-        return _lookup.search(self, key) and bool(self.lookup([key])[0])
+        """Returns whether any node has the object, as `store[key]` would find it.
+
+        Raises LostError if it is lost, and TimeoutError if the directory does not say within 10 s.
+        """
+        return _lookup.truth_of(self.lookup([key])[0], key)
 
     def ticket(self, key: Key) -> Ticket:
         """Returns a ticket for an object of this node. Raises KeyError if there is none.
@@ -308,17 +312,19 @@ class Store(BaseStore):
         """Deletes the objects as one batch. Failures are reported as by put_many()."""
         return self._write(_writes.deletes(_several(keys)), return_exceptions)
 
-    def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
+    def delete_prefix(self, prefix: str, *, force: bool = False, partial: bool = False) -> int:
         """Deletes the objects of all nodes whose name begins with `prefix`, and counts them.
 
-        An empty prefix matches every named object, and needs force=True.
+        An empty prefix matches every named object, and needs force=True. If the directory may not
+        know all such objects, the call deletes the others, and then raises UnavailableError. With
+        `partial`, the logger `objd` warns instead.
         """
-        return _listing.delete_prefix(self, prefix, force)
+        return _listing.delete_prefix(self, prefix, force, partial)
 
     def describe(self, key: Key, *, cluster: bool = False) -> Entry:
         """Returns the Entry of an object of this node, or with `cluster` of any node.
 
-        Raises KeyError if there is none.
+        Raises KeyError if there is none, and with `cluster` LostError if it is lost.
         """
         return Entry(*describe(self, key, cluster))
 
@@ -326,7 +332,7 @@ class Store(BaseStore):
         """Hands this node's objects to other nodes, and returns when it can be stopped.
 
         As with `objctl drain`, the node refuses puts from now on. Raises MemoryError if the other
-        nodes lack room; with evict=True they first drop objects that are not kept. An error, the
+        nodes lack room; with evict=True they first drop cache objects. An error, the
         timeout and Ctrl-C end the drain without loss, and the node takes puts again.
         """
         self._start_drain(evict)
@@ -351,7 +357,7 @@ class Store(BaseStore):
 
     def __delitem__(self, key: Key) -> None:
         """`del store[key]` is like delete(), but raises KeyError if no node had the object."""
-        existed = _lookup.search(self, key)
+        existed = self.lookup([key])[0].place != "nowhere"
         self.delete(key)
         if not existed:
             raise NotFoundError("no node has the object", key)
@@ -359,11 +365,11 @@ class Store(BaseStore):
     __iter__ = None  # or else Python would try the keys 0, 1, 2; list() has the real ones
 
     def __contains__(self, key: Key) -> bool:
-        """`key in store` tells whether this node has the object, in memory or in storage.
-
-        exists() asks all nodes.
-        """
-        return self._contains(key)
+        """`key in store` is like exists(), but puts off no eviction."""
+        if self._contains(key):
+            return True
+        [found] = _lookup.lookup(self, (key,), _lookup.ANSWER_SECONDS, is_use=False)
+        return _lookup.truth_of(found, key)
 
     def __reduce__(self) -> tuple[Any, ...]:
         self._check_open()
@@ -372,19 +378,20 @@ class Store(BaseStore):
     def __repr__(self) -> str:
         return f"<objd.Store at {self._socket or 'the default socket'}{', closed' * self.closed}>"
 
-    def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
-             delimiter: str | None = None) -> Iterator[Entry]:
+    def iter(self, prefix: str | None = None, *, cluster: bool = True, after: str | None = None,
+             delimiter: str | None = None, partial: bool = False) -> Iterator[Entry]:
         """Yields the entries of list(), and holds 256 of them at a time.
 
         Objects may be put and deleted meanwhile. Unnamed objects come in no order, and one that is
         spilled meanwhile may come twice.
         """
-        return _listing.Listing(self, prefix, cluster, after, delimiter).entries()
+        return _listing.Listing(self, prefix, cluster, after, delimiter, partial).entries()
 
     # This is last, because it hides the built-in type from the annotations that follow it.
-    def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
-             limit: int | None = None, delimiter: str | None = None) -> list[Entry]:
-        """Returns an Entry for each object of this node, or with `cluster` of all nodes.
+    def list(self, prefix: str | None = None, *, cluster: bool = True, after: str | None = None,
+             limit: int | None = None, delimiter: str | None = None,
+             partial: bool = False) -> list[Entry]:
+        """Returns an Entry for each object of the cluster, or with cluster=False of this node.
 
         The entries are sorted by the bytes of the name. Only names that begin with `prefix` and
         sort after `after` are listed. Without both, the unnamed objects follow the named ones.
@@ -392,10 +399,13 @@ class Store(BaseStore):
         with it: one entry with `is_prefix`.
 
         For the next `limit` entries of a long list, pass the last name as `after`. The cost depends
-        on the entries returned, not on the other objects. The logger `objd` warns if the list may
-        be incomplete, as when a node with such names is silent.
+        on the entries returned, not on the other objects.
+
+        A kept object without a copy has the state "lost", or "missing" while its node is silent. A
+        list that may lack objects raises UnavailableError, or LostError after a crash that no
+        directory has watched. With `partial`, the logger `objd` warns instead.
         """
-        return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
+        return _listing.Listing(self, prefix, cluster, after, delimiter, partial).take(limit)
 
 
 def socket_path(socket: str | bytes | os.PathLike[str] | None) -> str | None:

@@ -39,8 +39,9 @@ _log = logging.getLogger("objd")
 
 
 def _file_info(file: Version) -> dict[str, Any]:
-    return {"name": file.name, "type": "file", "size": file.size, "version": file.number,
+    info = {"name": file.name, "type": "file", "size": file.size, "version": file.number,
             "mtime": file.number / 1e9}
+    return info | {"lost": True} if file.is_lost else info
 
 
 def _directory_info(name: str) -> dict[str, Any]:
@@ -83,6 +84,9 @@ class FileSystem(AbstractFileSystem):
 
     Without `replicas` a file has one, but a checkpoint has two in a cluster. That is a file whose
     name ends in .ckpt, .distcp or .metadata.
+
+    A lost file exists until it is written or removed. Its info has "lost", and a read of it raises
+    LostError.
 
     A single call takes these options too. Each may be text, as fsspec's configuration gives it.
     """
@@ -135,7 +139,7 @@ class FileSystem(AbstractFileSystem):
 
     def find(self, path: str, maxdepth: int | None = None, withdirs: bool = False,
              detail: bool = False, _beginning: str | None = None, **options: Any) -> Any:
-        """Lists a whole tree at once, since each listing waits for the reports of other nodes."""
+        """Lists a whole tree at once, since each listing asks the directory."""
         path = self._name(path)
         if (maxdepth is not None and _beginning is None) or self._files.find(path) is not None:
             return super().find(path, maxdepth, withdirs, detail, **options)
@@ -192,8 +196,8 @@ class FileSystem(AbstractFileSystem):
             self._check_parents(path)
             # The parents stay when they are emptied.
             marks = [path[:slash.end()] for slash in re.finditer("/", path)]
-            for mark, found in zip(marks, self._files.store.lookup(marks, self._files.timeout)):
-                if not found:
+            for mark, is_taken in zip(marks, self._files.are_taken(marks)):
+                if not is_taken:
                     self._files.write(mark, b"")
             self._files.write(path + "/", b"")
 
@@ -290,16 +294,15 @@ class FileSystem(AbstractFileSystem):
 
     def _check_target(self, path: str) -> None:
         """Keeps a new file from giving one name to a file and to a directory."""
-        store = self._files.store
-        if path and not store.lookup([path], self._files.timeout)[0]:
+        if path and not self._files.are_taken([path])[0]:
             if self._files.folders.survey(path + "/", limit=1)[0]:
                 raise os_error(errno.EISDIR, path)
             self._check_parents(path)
 
     def _check_parents(self, path: str) -> None:
         parents = [path[:end] for end in range(1, len(path)) if path[end] == "/"]
-        for parent, found in zip(parents, self._files.store.lookup(parents, self._files.timeout)):
-            if found and self._files.find(parent) is not None:
+        for parent, is_taken in zip(parents, self._files.are_taken(parents)):
+            if is_taken and self._files.find(parent) is not None:
                 raise os_error(errno.ENOTDIR, parent)
 
     def _name(self, path: Any) -> Any:

@@ -14,8 +14,9 @@ from zarr.core.buffer import default_buffer_prototype
 
 from objd import _naming
 from objd._errors import ExistsError, LostError, NotFoundError, TimedOutError
-from objd._files import MAGIC, MANIFEST, Files, plain_losses
+from objd._files import MAGIC, MANIFEST, Files
 from objd._folders import Absences
+from objd._reads._lookup import truth_of
 
 __all__ = ["Store", "ZarrStore"]
 
@@ -83,7 +84,7 @@ class Store(zarr.abc.store.Store):
     async def get(self, key: str, prototype: Any = None, byte_range: Any = None) -> Any:
         await self._ensure_open()
         if byte_range is None:
-            with contextlib.suppress(NotFoundError, TimedOutError):
+            with contextlib.suppress(LostError, NotFoundError, TimedOutError):
                 data = await self._files.store.aio.get_buffer(self._root + key, 0)
                 if data[:len(MAGIC)] != MAGIC:
                     return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
@@ -94,9 +95,8 @@ class Store(zarr.abc.store.Store):
         name, files, (offset, size) = self._root + key, self._files, _span(byte_range)
         head = [] if byte_range is None else [(name, 0, len(MAGIC))]
         try:
-            with plain_losses():
-                parts = files.store.read_ranges([*head, (name, offset, size)], files.timeout,
-                                                if_exists=True, clip=True)
+            parts = files.store.read_ranges([*head, (name, offset, size)], files.timeout,
+                                            if_exists=True, clip=True)
             data = parts[-1]
             if parts[0].startswith(MAGIC):  # objd.fsspec may have stored it in parts
                 end = None if size is None or offset < 0 else offset + size
@@ -117,7 +117,10 @@ class Store(zarr.abc.store.Store):
         return [*await asyncio.gather(*reads)]
 
     async def exists(self, key: str) -> bool:
-        return bool(await self._look_up(key))
+        found = await self._look_up(key)
+        if found.place == "lost" and self._files.folders.partial:
+            return False
+        return truth_of(found, self._root + key)
 
     async def getsize(self, key: str) -> int:
         if (found := await self._look_up(key)) and found.size != MANIFEST.size:
@@ -127,12 +130,14 @@ class Store(zarr.abc.store.Store):
     async def set(self, key: str, value: Any) -> None:
         self._check_writable()
         await self._ensure_open()
-        found = await self._look_up(key)
-        is_plain = not found or found.size != MANIFEST.size
-        if not (is_plain and await self._put(key, value, found.version if found else 0)):
-            # The thread goes on if this task is cancelled, and the caller may then reuse its array.
-            own = type(value).from_bytes(value.to_bytes())
-            await asyncio.to_thread(self.set_sync, key, own)
+        with contextlib.suppress(LostError):  # set_sync() writes over a lost value
+            found = await self._look_up(key)
+            is_plain = not found or found.size != MANIFEST.size
+            if is_plain and await self._put(key, value, found.version if found else 0):
+                return
+        # The thread goes on if this task is cancelled, and the caller may then reuse its array.
+        own = type(value).from_bytes(value.to_bytes())
+        await asyncio.to_thread(self.set_sync, key, own)
 
     def set_sync(self, key: str, value: Any) -> None:
         self._check_writable()
@@ -144,7 +149,8 @@ class Store(zarr.abc.store.Store):
 
     async def delete(self, key: str) -> None:
         self._check_writable()
-        if (await self._look_up(key)).size == MANIFEST.size:
+        found = await self._look_up(key)
+        if found.size == MANIFEST.size or found.place == "lost":
             await asyncio.to_thread(self.delete_sync, key)
         else:
             await self._files.store.aio.delete(self._root + key)

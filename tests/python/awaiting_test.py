@@ -72,9 +72,9 @@ async def test_timeouts_and_errors(store):
     assert not isinstance(raised.value, TimeoutError) and raised.value.key == "missing"
     with pytest.raises(objd.NotFoundInTimeError):
         await store.aio.get_many(["missing"], 0.2)
-    slow = await started(store.aio.get("unsealed"))
+    slow = await started(store.aio.get("unsealed", timeout=None))
     with pytest.raises(objd.TimedOutError):
-        await store.aio.get("unsealed", 0.3)  # by now the search of 0.1 s is over
+        await store.aio.get("unsealed", 0.3)
     draft.seal()
     assert await slow == b""
     waited = await store.aio.wait(["unsealed", "missing"], timeout=0.01)

@@ -53,7 +53,7 @@ def test_a_node_whose_clock_was_set_back_joins_and_its_frozen_predecessor_does_n
         step.write_text(str(-STEP_S))
         successor = cluster.add(node_id=2, env=env, ready_by="nodes")
         assert successor.status()["incarnation"] < reader.status()["incarnation"]
-        successor.store.put("value", 7, keep=True, visible=True, timeout=DEADLINE)
+        successor.store.put("value", 7, timeout=DEADLINE)
 
         support.stop(successor.process.pid)
         frozen.process.send_signal(signal.SIGCONT)
@@ -61,4 +61,4 @@ def test_a_node_whose_clock_was_set_back_joins_and_its_frozen_predecessor_does_n
         successor.process.send_signal(signal.SIGCONT)
         assert reader.store.get("value", DEADLINE) == 7
         with pytest.raises(objd.Error):
-            frozen.store.put("other", 1, visible=True, timeout=0.2)
+            frozen.store.put("other", 1, timeout=0.2)

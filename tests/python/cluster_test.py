@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Objects of another node and of storage."""
 import asyncio
+import time
 
 import numpy as np
 import pytest
@@ -8,13 +9,14 @@ import pytest
 import objd
 import support
 from support import DEADLINE, MIB, wait_until
+from support.places import is_here
 
 
 def test_values_of_another_node(nodes):
     first, second = nodes
     first.put("a", {"x": np.arange(MIB // 8)})
     first.put("b", "text")
-    assert "a" not in second and second.exists("a") and not second.exists("never put")
+    assert not is_here(second, "a") and second.exists("a") and not second.exists("never put")
     a, b = second.get_many(["a", "b"], DEADLINE)
     assert np.array_equal(a["x"], np.arange(MIB // 8)) and b == "text"
 
@@ -25,11 +27,21 @@ def test_a_miss_does_not_hold_up_the_objects_of_another_node(nodes, options, is_
     first, second = nodes
     keys = [objd.Id.random() for _ in range(3)]
     first.put_many({keys[0]: 0, keys[2]: bytes(4 * MIB)})
-    wait_until(lambda: all(second.lookup(keys[::2])))
     got = (second.aio if is_awaited else second).get_many(keys, default=None, **options)
     assert (asyncio.run(got) if is_awaited else got) == [0, None, bytes(4 * MIB)]
     del second[keys[0]], second[keys[2]]
     assert keys[0] not in first
+
+
+def test_a_get_without_timeout_waits_for_an_object_that_exists(nodes):
+    first, second = nodes
+    first.put("slow", b"")
+    with support.stopped(first):
+        gets = [support.Background(call) for call in (
+            lambda: second.get("slow"), lambda: second.get_many(["slow"])[0],
+            lambda: asyncio.run(second.aio.get("slow")))]
+        time.sleep(1.5)  # longer than the first attempt of get_many()
+    assert [get.result() for get in gets] == [b""] * 3
 
 
 def test_prefetch_and_wait_bring_objects(nodes):
@@ -37,7 +49,7 @@ def test_prefetch_and_wait_bring_objects(nodes):
     second.prefetch(["prefetched"])
     first.put("prefetched", 1)
     first.put("awaited", 2)
-    wait_until(lambda: "prefetched" in second)
+    wait_until(lambda: is_here(second, "prefetched"))
     assert second.wait(["awaited"], timeout=DEADLINE) == (["awaited"], [])
     assert second.get("awaited", 0) == 2
 
@@ -57,11 +69,11 @@ def test_batches_with_replicas_and_ten_thousand_deletes(nodes):
     first, second = nodes
     second.put_many({f"copied/{number}": number for number in range(20)}, replicas=2,
                     timeout=DEADLINE)
-    assert "copied/19" in first
+    assert is_here(first, "copied/19")
     keys = [f"many/{number}" for number in range(10_000)]
     first.put_many(((key, b"x") for key in keys), timeout=DEADLINE)
     assert second.delete_many(keys) == [None] * len(keys)
-    assert first.list("many/") == []
+    assert first.list("many/", cluster=False) == []
     assert second.delete_prefix("copied/") == 20
 
 
@@ -80,7 +92,7 @@ def test_awaited_gets_by_ticket_and_if_exists(nodes):
 def test_replicas_and_drain(nodes):
     first, second = nodes
     second.put("twice", 1, replicas=2)
-    assert "twice" in first
+    assert is_here(first, "twice")
     with pytest.raises(objd.UnavailableError, match="only 2 nodes"):
         second.put("often", 2, replicas=3, timeout=1)
     second.put("once", 3)
@@ -88,7 +100,7 @@ def test_replicas_and_drain(nodes):
         with pytest.raises(TimeoutError, match="seal or abort 1 object"):
             second.drain(timeout=0.5)
     second.drain(evict=True)
-    assert "once" in first and "unsealed" in first
+    assert is_here(first, "once") and is_here(first, "unsealed")
     with pytest.raises(objd.UnavailableError, match="draining"):
         second.put("late", 4)
     second.cancel_drain()
@@ -118,7 +130,7 @@ def test_a_task_finds_describes_and_deletes_the_objects_of_another_node(nodes):
     first, aio = nodes[0], nodes[1].aio
 
     async def main():
-        first.put_many({f"described/{number}": b"abc" for number in range(600)}, visible=True)
+        first.put_many({f"described/{number}": b"abc" for number in range(600)})
         assert await aio.exists("described/7") and not await aio.exists("described/never")
         entry = await aio.describe("described/7", cluster=True)
         assert (entry.name, entry.size) == ("described/7", 3)

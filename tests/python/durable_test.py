@@ -17,7 +17,7 @@ def names(store):
 def test_every_form_of_a_durable_put_survives_a_kill(tmp_path):
     with support.start(spill_directory=tmp_path) as store:
         store.put("small", b"1", durable=True)
-        store.put("large", bytes(3 * support.MIB), durable=True, exclusive=True)
+        store.put("large", bytes(3 * support.MIB), durable=True)
         store.put_many({"many": 2}, durable=True)
         store.put_buffers({"buffers": [b"3", b"4"]}, durable=True)
         asyncio.run(store.aio.put("awaited", 5, durable=True))
@@ -40,10 +40,10 @@ def test_a_node_without_storage_refuses_a_durable_put(store):
 
 
 @pytest.mark.parametrize("setting, survivors", [
-    (None, {"kept"}), ("true", {"kept", "droppable"}), ("false", set())])
+    (None, {"kept"}), ("true", {"kept", "cached"}), ("false", set())])
 def test_a_clean_stop_writes_what_drain_to_disk_says(tmp_path, setting, survivors):
     with support.start(spill_directory=tmp_path, drain_to_disk=setting) as store:
         store.put("kept", 1)
-        store.put("droppable", 2, keep=False)
+        store.put("cached", 2, cache=True)
     with support.start(spill_directory=tmp_path) as store:
         assert names(store) == survivors

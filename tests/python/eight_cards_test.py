@@ -27,7 +27,7 @@ def test_gets_use_all_fast_cards_that_are_up(monkeypatch):
         with support.start("64M", directory=status["cluster"]["directory"], **NODE) as holder:
             def cards_of_a_get():
                 before = [mock_cards.bytes_of(card, status["pid"]) for card in range(9)]
-                holder.put("x", bytes(24 * MIB), visible=True)
+                holder.put("x", bytes(24 * MIB))
                 reader.get("x", DEADLINE)
                 holder.delete("x")
                 return [card for card in range(9)

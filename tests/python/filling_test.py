@@ -26,7 +26,7 @@ def test_writes_reach_neither_the_object_nor_other_readers(store, count, was_wri
 
 
 def test_a_large_writable_array_is_no_copy_and_pins_its_object(store):
-    store.put("a", np.ones(16 * MIB, "u1"), keep=False)
+    store.put("a", np.ones(16 * MIB, "u1"), cache=True)
     before = private_mib()
     array = store.get("a", writable=True)
     array[0] = 2

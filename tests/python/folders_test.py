@@ -55,7 +55,7 @@ def get(node, name, *options):
 
 
 def names(node):
-    return [entry.name for entry in node.store.list(cluster=True)]
+    return [entry.name for entry in node.store.list()]
 
 
 @contextlib.contextmanager
@@ -147,7 +147,7 @@ def test_a_put_fails_if_its_folder_is_replaced_meanwhile(cluster):
 def test_a_put_adds_no_file_to_the_folder_that_has_replaced_it(cluster, size):
     """The last file goes in a batch, alone, or in parts. A waiting get sees it however briefly."""
     small, large = add(cluster, "16M", "64M")
-    small.store.put("filler", bytes(small.status()["arena"]["free_bytes"] - (200 << 10)), keep=True)
+    small.store.put("filler", bytes(small.status()["arena"]["free_bytes"] - (200 << 10)))
     with stuck_put(small, "m", tree={"a": b"a", "b": bytes(size)}) as first:
         wait_until(lambda: "m/a" in names(large) and small.status()["waiting"]["creates"])
         put(large, SMALL, "m", "--delete")
@@ -163,7 +163,7 @@ def test_a_put_adds_no_file_to_the_folder_that_has_replaced_it(cluster, size):
 def test_delete_takes_the_files_of_an_earlier_put_that_ends_before_it(cluster):
     nodes = add(cluster, "32M", "32M")
     for number, node in enumerate(nodes):
-        node.store.put(f"filler{number}", bytes(16 * MIB), keep=True)
+        node.store.put(f"filler{number}", bytes(16 * MIB))
     other = {f"g{name}": data for name, data in LARGE.items()}
     with (stuck_put(nodes[0], "m") as first,
           stuck_put(nodes[1], "m", "--delete", tree=other) as last):
@@ -213,19 +213,20 @@ def test_a_get_with_a_timeout_goes_on_waiting_after_a_restart_of_the_directory(c
         assert waiting.wait(20) == 0
 
 
-def test_a_listing_warns_only_of_its_own_range_and_a_removal_takes_silent_files(cluster, caplog):
+def test_a_listing_shows_silent_files_and_a_removal_takes_them(cluster):
     first, second = add(cluster, "16M", "16M", node_loss_timeout_s=600)
     put(first, SMALL, "here")
     put(second, SMALL, "there")
     with support.stopped(second.store):
         wait_until(lambda: first.cluster()["missing_objects"])
-        assert len(first.store.list("here/", cluster=True)) == len(SMALL) and not caplog.text
+        assert len(first.store.list("here/")) == len(SMALL)
         assert get(first, "here/") == SMALL
-        assert not first.store.list("there/", cluster=True) and "silent node" in caplog.text
+        assert [each.state for each in first.store.list("there/")] \
+            == ["missing"] * len(SMALL)
         assert "silent node" in call(first, "ls", "--cluster", "--prefix", "there/").stderr
         assert "silent node" in get(first, "there")
         assert first.store.delete_prefix("there/") == len(SMALL)
-    wait_until(lambda: not second.store.list("there/"))
+    wait_until(lambda: not second.store.list("there/", cluster=False))
 
 
 def test_a_crash_of_the_first_node_fails_only_the_folders_that_may_lack_files(cluster):
@@ -302,7 +303,7 @@ def test_nodes_pass_a_folder_on_through_free_memory_only(cluster):
     tree = {"w": os.urandom(14 * MIB)}
     put(holder, tree, "m")
     assert get(roomy, "m/") == get(tight, "m/") == tree
-    assert roomy.store.list("m/") and not tight.store.list("m/")
+    assert roomy.store.list("m/", cluster=False) and not tight.store.list("m/", cluster=False)
 
 
 def test_the_ranks_of_a_host_get_one_folder_into_one_new_place(cluster):
@@ -395,7 +396,7 @@ def test_a_listing_lacks_the_objects_of_a_scope_whose_end_has_returned(cluster):
     _, node = add(cluster, "16M", "16M")
     for number in range(20):
         with node.store.scope(f"job-{number}") as scope:
-            scope.put_many({f"job/{each}": b"" for each in range(20)}, visible=True)
-            scope.put(objd.Id.random(), b"", visible=True)
+            scope.put_many({f"job/{each}": b"" for each in range(20)})
+            scope.put(objd.Id.random(), b"")
             scope.end()
         assert not names(node)

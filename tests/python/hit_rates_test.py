@@ -36,7 +36,7 @@ def counting(store, expected):
 def put(store, prefix, count):
     names = [f"{prefix}{i}" for i in range(count)]
     for name in names:
-        store.put(name, b"bytes", visible=True)
+        store.put(name, b"bytes")
     return names
 
 

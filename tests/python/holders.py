@@ -94,7 +94,7 @@ class Holders(Cluster):
         for some in in_batches(names, 5000):
             values = {name: self.dice.randbytes(SIZE) for name in some}
             self.values.update(values)
-            holder.put_many(values, timeout=DEADLINE, **(options or {"visible": True}))
+            holder.put_many(values, timeout=DEADLINE, **options)
 
     def put(self, prefix, count, holders=None, **options):
         """Gives each holder an equal share. Returns the names in random order."""

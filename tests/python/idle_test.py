@@ -61,7 +61,7 @@ def test_reads_wait_for_a_place():
         for other in [cluster.add().store for _ in range(16)]:
             for writer, reader in (hub, other), (other, hub):
                 for call in reader.get, reader.read:
-                    writer.put(key := str(len(reads)), value, visible=True)
+                    writer.put(key := str(len(reads)), value)
                     reads.append(functools.partial(call, writer.ticket(key), 4 * DEADLINE))
         with concurrent.futures.ThreadPoolExecutor(len(reads)) as threads:
             assert list(threads.map(lambda read: read(), reads)) == [value] * len(reads)

@@ -91,7 +91,7 @@ def test_a_page_that_is_replaced_after_its_check_misses(caches, monkeypatch):
 
 
 def test_a_page_without_a_label_is_read_as_any_dtype(nodes):
-    nodes[0].put_buffers({"kv/old/k": [page_of("f2", 1)]}, cache=True, visible=True)
+    nodes[0].put_buffers({"kv/old/k": [page_of("f2", 1)]}, cache=True)
     with objd.kv.PrefixCache("old", nodes[1], **TIMEOUTS) as cache:
         assert cache.read(["k"], [page := page_of("f2")]).result() == [True] and page.all()
         assert cache.clear()

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from objd.kv import PrefixCache
-from support import DEADLINE, wait_until
+from support import DEADLINE
 
 PAGE = 128 << 10
 PAGES = [np.random.default_rng(seed).bytes(PAGE) for seed in range(4)]
@@ -20,7 +20,6 @@ def caches(nodes):
     with PrefixCache(name, nodes[0].socket, **TIMEOUTS) as writer, \
             PrefixCache(name, nodes[1].socket, **TIMEOUTS) as reader:
         assert writer.write(KEYS, PAGES).result() == [True] * 4
-        wait_until(lambda: all(reader.exists(KEYS).result()))
         yield writer, reader
 
 

@@ -20,6 +20,7 @@ import support
 from kv_pages import KEYS, PAGE, PAGES, TIMEOUTS, slots
 from objd.kv import PrefixCache, leading_hits, page_keys
 from support import DEADLINE, MIB, Child, wait_until
+from support.cluster import private_nodes
 from support.counts import time_limit
 
 
@@ -42,7 +43,7 @@ def test_another_node_reads_pages_in_parts_and_keeps_no_copy(nodes, caches,
     assert reader.read(["a", "none", "c", "d"], parts).result() == [True, False, True, True]
     for index in (0, 2, 3):
         assert b"".join(parts[index]) == PAGES[index]
-    assert reader.errors == 0 and not nodes[1].list("kv/")
+    assert reader.errors == 0 and not nodes[1].list("kv/", cluster=False)
     # libobj refuses ranges that overlap only if objd itself would write them.
     assert reader.read(["a", "b"], [pages[0]] * 2).result() == [not is_registered] * 2
 
@@ -62,7 +63,8 @@ def test_reads_go_on_while_all_reading_threads_are_busy(caches, monkeypatch):
 
 def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):
     writer, reader = caches
-    assert reader.write(KEYS, PAGES).result() == [True] * 4 and not nodes[1].list("kv/")
+    assert reader.write(KEYS, PAGES).result() == [True] * 4
+    assert not nodes[1].list("kv/", cluster=False)
     assert reader.delete(["b", "none"]).result() == [True, True]
     assert writer.exists(KEYS).result() == [True, False, True, True]
     assert reader.clear() and writer.exists(KEYS).result() == [False] * 4
@@ -174,7 +176,7 @@ def test_a_stopped_daemon_is_a_miss():
         wait_until(lambda: cache.write(["b"], [b"2"]).result() == [True])
 
 
-def test_a_silent_directory_is_a_miss_and_local_pages_still_work():
+def test_a_silent_directory_is_a_miss_and_saves_nothing():
     with socket.create_server(("127.0.0.1", 0)) as silent, \
             support.start(directory=f"127.0.0.1:{silent.getsockname()[1]}", listen="127.0.0.1:0",
                           transport="ucx", net_devices="lo") as store, \
@@ -182,9 +184,28 @@ def test_a_silent_directory_is_a_miss_and_local_pages_still_work():
         pages = slots(cache.allocate(PAGE))
         assert support.status(store)["buffers"]["bytes"] == PAGE
         assert cache.exists(["a"]).result() == [False]
-        assert cache.read(["a"], pages).result() == [False] and cache.errors == 0
-        wait_until(lambda: cache.write(["a"], PAGES[:1]).result() == [True])
+        assert cache.read(["a"], pages).result() == [False]
+        assert cache.write(["a"], PAGES[:1]).result() == [False] and cache.errors == 0
+
+
+def test_pages_of_this_node_are_read_without_a_directory():
+    with private_nodes({}, {}) as (head, store), PrefixCache("m", store, **TIMEOUTS) as cache:
+        assert cache.write(["a"], PAGES[:1]).result() == [True]
+        support.kill(head)
+        pages = slots(cache.allocate(PAGE))
         assert cache.read(["a"], pages).result() == [True] and pages == PAGES[:1]
+
+
+def test_a_save_of_new_pages_asks_the_directory_for_no_lookup(nodes, caches, monkeypatch):
+    def lookup(aio, keys, timeout, **options):
+        keys = list(keys)
+        asked.extend(key.rpartition("/")[2] for key in keys if timeout > 0)
+        return real(aio, keys, timeout, **options)
+
+    asked, real = [], objd.AsyncStore.lookup
+    monkeypatch.setattr(objd.AsyncStore, "lookup", lookup)
+    assert caches[1].write(["a", "new", "newer"], PAGES[:3]).result() == [True] * 3
+    assert asked == ["a"]  # it exists, and may have another size
 
 
 def test_memory_that_objd_refuses_is_filled_with_a_copy(caplog):

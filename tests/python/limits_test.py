@@ -47,7 +47,7 @@ def put_batch(store, first, **options):
 def fill_with_kept(store):
     """Returns the numbers that were stored, and the first error."""
     for first in range(0, 200_000, BATCH):
-        outcomes = put_batch(store, first, keep=True, return_exceptions=True)
+        outcomes = put_batch(store, first, return_exceptions=True)
         if any(outcomes):
             last = [first + index for index, error in enumerate(outcomes) if error is None]
             return [*range(first), *last], next(filter(None, outcomes))
@@ -85,7 +85,7 @@ def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
         store.delete_many(map(name, stored[::2]))
         support.wait_until(lambda: dead_share(store) < 0.5)
         assert anonymous_and_shared_mib(store) <= before + 8
-        put_batch(store, 200_000, keep=True)
+        put_batch(store, 200_000)
         assert anonymous_and_shared_mib(store) <= 112
 
 
@@ -116,11 +116,11 @@ def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path, is_slow):
             address = re.search(r"listen=(\S+)", log.read_text())[1]
             with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
                             directory=address) as writer:
-                writer.put("joined", 1, visible=True)
+                writer.put("joined", 1)
                 if is_slow:
                     objdir.send_signal(signal.SIGSTOP)
                     for first in range(200_000, 240_000, BATCH):
-                        put_batch(writer, first, keep=True)
+                        put_batch(writer, first)
                     objdir.send_signal(signal.SIGCONT)
                     support.wait_until(lambda: "memory_limit_reached" in log.read_text())
                 stored, error = fill_with_kept(writer)

@@ -23,7 +23,6 @@ def store(cluster):
     with support.start(**({"listen": "127.0.0.1:0"} if cluster else {})) as started:
         started.put_many({name: b"xy" for name in NAMES})
         started.put(objd.Id.random(), b"")
-        support.wait_until(lambda: len(started.list(cluster=cluster)) == len(NAMES) + 1)
         yield started
 
 

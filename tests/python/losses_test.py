@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Exclusive puts, lost objects, loss events and rebuilds, with real daemons."""
+"""Lost objects, loss events and rebuilds, with real daemons."""
 import asyncio
 import contextlib
 import os
@@ -13,7 +13,7 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, wait_until
+from support import DEADLINE
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
@@ -26,30 +26,10 @@ def cluster():
         yield head, lambda **more: support.start(directory=directory, **OPTIONS, **more)
 
 
-def kill_when_known(head, victim, prefix, count):
-    wait_until(lambda: len(list(head.list(prefix=prefix, cluster=True))) == count)
-    support.kill(victim)
-
-
-def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):
-    head, start = cluster
-    with start() as other:
-        for number in range(10):
-            key, size = f"race/{number}", 100 if number % 2 else 100_000
-            puts = [support.Background(
-                lambda store=store, byte=byte: store.put(key, byte * size, exclusive=True))
-                for store, byte in ((head, b"a"), (other, b"b"))]
-            outcomes = [put.result() for put in puts]
-            assert sorted(type(each).__name__ for each in outcomes) == ["ExistsError", "NoneType"]
-            expected = (b"a", b"b")[outcomes.index(None)] * size
-            assert head.get(key, DEADLINE) == other.get(key, DEADLINE) == expected
-
-
 def test_a_node_that_stops_without_handing_on_leaves_and_its_objects_are_lost(cluster):
     head, start = cluster
     with start(node_id=76, stop_timeout_s=0) as stopped:
         stopped.put("left/alone", 1)
-        wait_until(lambda: len(list(head.list(prefix="left/", cluster=True))) == 1)
     with pytest.raises(objd.LostError, match="node 76"):
         head.get("left/alone", DEADLINE)
     assert 76 not in support.status(head)["cluster"]["absent_nodes"]
@@ -64,14 +44,17 @@ def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
         victim.put("loss/alone", 1)
         victim.put("loss/007\n", 2, scope="watched")
         assert losses.read() is None
-        kill_when_known(head, victim, "loss/", 2)
-        waiting = support.Background(lambda: head.get("loss/007\n", DEADLINE))
+        support.kill(victim)
+        waiting = [support.Background(call) for call in (
+            lambda: head.get("loss/007\n", DEADLINE), lambda: head.get("loss/007\n"),
+            lambda: head.get_many(["loss/never", "loss/007\n"], default=None)[1],
+            lambda: asyncio.run(head.aio.get("loss/007\n")))]
 
         with pytest.raises(objd.LostError, match="node 77"):
             head.get("loss/alone", DEADLINE)
         read = head.read_ranges([("loss/never", 0, 0), ("loss/alone", 0, 0)], if_exists=True,
                                 return_exceptions=True)
-        assert [type(each) for each in read] == [objd.NotFoundError, objd.NotFoundAndLostError]
+        assert [type(each) for each in read] == [objd.NotFoundError, objd.LostError]
         assert select.select([losses], [], [], DEADLINE)[0]
 
         async def two_events():
@@ -81,7 +64,7 @@ def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
         with pytest.raises(objd.TimedOutError, match="subscriber"):
             head.get(unnamed, 0.3)
         head.put("loss/007\n", 3, scope="watched")
-        assert waiting.result() == 3
+        assert [each.result() for each in waiting] == [3] * 4
     with pytest.raises(objd.LostError):
         head.get(unnamed, DEADLINE)
 
@@ -90,7 +73,7 @@ def test_a_get_from_a_holder_that_has_just_frozen_fails_at_the_loss(cluster):
     head, start = cluster
     with start(node_id=75, same_host="off") as victim:
         for key in "frozen", "unread":
-            victim.put(key, bytes(support.MIB), visible=True)
+            victim.put(key, bytes(support.MIB))
         support.stop(pid := support.status(victim)["pid"])
         got = support.Background(lambda: head.get("frozen", DEADLINE / 2)).result()
         os.kill(pid, signal.SIGKILL)
@@ -141,7 +124,7 @@ def test_a_fork_finds_no_thread_of_the_rebuilds_and_they_go_on(cluster):
     head, start = cluster
     with start() as victim, support.script(source, victim.socket, head.socket) as process:
         assert [process.stdout.readline() for _ in range(20)] == ["1\n"] * 20
-        kill_when_known(head, victim, "forks/", 1)
+        support.kill(victim)
         assert head.get("forks/a", DEADLINE) == "again"
 
 

@@ -20,7 +20,7 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
 endforeach
 
 foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'listing', 'update',
-                'direct_returns', 'spread', 'newer', 'streams', 'values', 'pins', 'drafts',
+                'names', 'spread', 'newer', 'streams', 'values', 'pins', 'drafts',
                 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual', 'recency',
                 'hit_rates', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv',
                 'kv_engines', 'folders', 'garbage', 'kv_paged', 'losses', 'replace', 'durable',
@@ -31,7 +31,7 @@ foreach name : ['early_library', 'copy_threads', 'clock', 'idle', 'limits', 'lis
   options = {'env': python_test_env, 'timeout': name == 'spread' ? 480 : 240,
              'depends': [python_package, objd, objctl, objdir, objrun, early_library, stepped_clock]}
   test('python/' + name, package_python, args: arguments, suite: 'python', kwargs: options)
-  if name in ['kv', 'kv_engines', 'kv_paged', 'spread']
+  if name in ['kv', 'kv_engines', 'kv_paged', 'names', 'spread']
     counted_tests += {'name': 'python' / name, 'command': [package_python.full_path(), arguments], 'options': options}
   endif
 endforeach
@@ -42,7 +42,7 @@ test('python/kernels', package_python,
   suite: 'python', timeout: 400)
 
 # The clients of these tests of the cluster use the package.
-foreach name : ['ports', 'secrets', 'stops']
+foreach name : ['ports', 'puts', 'secrets', 'stops']
   test('cluster/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files('../cluster' / name + '_test.py')],

@@ -78,7 +78,7 @@ def test_objects_are_listed_by_name_with_their_options(store, cluster):
     assert 3000 < entry.ttl <= 3600
     assert entry.owner == os.geteuid()
     assert store.describe(unnamed) == objd.Entry(unnamed, None, 0, "sealed", 1, True, False, None,
-                                                 None, False, 1)
+                                                 None, True, 1)
     with pytest.raises(KeyError):
         store.describe("missing", cluster=cluster)
 

@@ -18,7 +18,7 @@ def nodes():
     """The first has 25 MiB of samples. Half of the second's 16 MiB are taken."""
     with support.private_nodes({"memory": "64M", "pool": "off"},
                                {"memory": "16M", "pool": "off"}) as (holder, reader):
-        holder.put_many({key: sample(key) for key in samples(200)}, visible=True, timeout=DEADLINE)
+        holder.put_many({key: sample(key) for key in samples(200)}, timeout=DEADLINE)
         reader.put("kept", bytes(8 * MIB))
         yield holder, reader
 
@@ -92,7 +92,7 @@ def test_copies_wait_for_puts_that_do_not_fit_together(nodes, get_many):
 
 def test_all_slices_of_a_silent_holder_share_one_timeout(nodes, get_many):
     keys = samples(2000, str(objd.Id.random()))
-    nodes[0].put_many(dict.fromkeys(keys, bytes(8000)), visible=True, timeout=DEADLINE)
+    nodes[0].put_many(dict.fromkeys(keys, bytes(8000)), timeout=DEADLINE)
     with stopped(nodes[0]):
         *remote, local = Background(lambda: get_many(
             nodes[1], [*keys, "kept"], 1, copy=True, default=None, return_exceptions=True)).result()
@@ -111,14 +111,14 @@ def test_copies_that_fit_ask_for_no_sizes(store, get_many, monkeypatch):
 @pytest.mark.parametrize("copy", [False, True])
 def test_a_missing_key_leaves_time_for_the_later_parts_of_a_long_list(nodes, get_many, copy):
     nodes[1].put("near", b"near", replace=True)
-    nodes[0].put(far := objd.Id.random(), b"far", visible=True)
+    nodes[0].put(far := objd.Id.random(), b"far")
     values = get_many(nodes[1], ["missing", *["near"] * 65535, far], 8, default=None, copy=copy)
     assert values == [None, *[b"near"] * 65535, b"far"]
 
 
 @pytest.mark.parametrize("copy", [False, True])
 def test_a_key_that_nobody_has_asked_about_is_not_absent(nodes, get_many, copy):
-    nodes[0].put(far := objd.Id.random(), b"far", visible=True)
+    nodes[0].put(far := objd.Id.random(), b"far")
     with stopped(nodes[0]):
         results = get_many(nodes[1], [far, far], 1e-9, default=None, return_exceptions=True,
                            copy=copy)

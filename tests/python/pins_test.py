@@ -64,7 +64,7 @@ def test_more_views_than_a_session_has_pins(store):
 
 
 def test_pins_fill_the_store_until_they_end(store):
-    store.put("a", bytes(20 * MIB), keep=False)
+    store.put("a", bytes(20 * MIB), cache=True)
     view = store.get_buffer("a")
     with pytest.raises(MemoryError):
         store.put("b", bytes(20 * MIB), timeout=0.05)

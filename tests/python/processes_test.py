@@ -28,7 +28,7 @@ def test_a_child_uses_and_closes_the_store_without_harm(store):
 
 def test_an_inherited_view_is_pinned_until_the_child_drops_it(store):
     for name in "ab":
-        store.put(name, PATTERN, keep=False)
+        store.put(name, PATTERN, cache=True)
     held = {name: store.get_buffer(name) for name in "ab"}
 
     def child():
@@ -49,7 +49,7 @@ def deleted_view(store, name):
     store.put(name, PATTERN * 10)
     view = store.get_buffer(name)
     store.delete(name)
-    store.put(name, b"another", keep=False)
+    store.put(name, b"another", cache=True)
     return view
 
 
@@ -66,7 +66,7 @@ def test_the_parent_holds_deleted_objects_for_the_child(store):
         held.clear()
         churn(store)
         forked.step()
-        store.put("needs the room of one", bytes(16 * MIB), timeout=DEADLINE, keep=False)
+        store.put("needs the room of one", bytes(16 * MIB), timeout=DEADLINE, cache=True)
     store.put("needs the room of both", bytes(26 * MIB), timeout=DEADLINE)
 
 
@@ -81,7 +81,7 @@ def test_a_later_child_does_not_hold_the_pins_of_an_earlier_one(store):
 
 @pytest.mark.parametrize("ending", ["store.close(); sys.exit()", "os.kill(os.getpid(), 9)"])
 def test_a_grandchild_keeps_its_view_after_its_ancestors_end(store, ending):
-    store.put("a", PATTERN, keep=False)
+    store.put("a", PATTERN, cache=True)
     source = """
         import os, sys, objd
         store = objd.connect(sys.argv[1])

@@ -15,6 +15,7 @@ import pytest
 import objd
 import support
 from support import DEADLINE, MIB, Background, stopped, wait_until
+from support.places import is_here
 
 LARGE = random.Random(1).randbytes(12 * MIB + 5)
 SPANS = [(0, 1), (7, 5000), (MIB - 3, 20_000), (3, len(LARGE) - 3), (len(LARGE), 0)]
@@ -54,7 +55,8 @@ def test_local_ranges_need_no_daemon(store):
 def test_a_read_only_client_reads_more_than_its_arena_holds(nodes):
     with objd.connect(nodes[1].socket, read_only=True) as reader:
         check_spans(reader)
-        assert reader.list() == [] and reader.describe("large", cluster=True).copies == 1
+        assert reader.list(cluster=False) == []
+        assert reader.describe("large", cluster=True).copies == 1
 
 
 def test_ranges_of_a_daemon_on_the_same_host():
@@ -263,7 +265,7 @@ def spill(holder, objects):
         holder.put(key, data)
     support.objctl(holder, "spill", "--all")
     holder.create("takes the whole arena", 32 * MIB, timeout=DEADLINE).abort()
-    wait_until(lambda: {entry.state for entry in holder.list()} == {"spilled"})
+    wait_until(lambda: {entry.state for entry in holder.list(cluster=False)} == {"spilled"})
 
 
 @pytest.mark.parametrize("codec", ["lz4", "zstd"])
@@ -369,16 +371,16 @@ def test_a_get_without_timeout_waits_for_no_put_after_a_slow_directory(nodes):
                                               lambda: reader.get_many(["absent"]),
                                               lambda: asyncio.run(reader.aio.get("absent")))]
         with pytest.raises(TimeoutError):
-            reader.get("absent", 0.5)  # by now their search of 0.1 s is over
+            reader.get("absent", 0.5)
     assert [type(get.result()) for get in gets] == [objd.NotFoundError] * 3
 
 
 def test_read_gives_all_bytes_of_any_size_and_leaves_no_copy(nodes):
     holder, reader = nodes
     for size in (0, 5, 65536, 65537, 3 * MIB, 100):
-        holder.put(f"read {size}", LARGE[:size], visible=True)
+        holder.put(f"read {size}", LARGE[:size])
         assert reader.read(f"read {size}", DEADLINE) == LARGE[:size] == holder.read(f"read {size}")
-        assert f"read {size}" not in reader
+        assert not is_here(reader, f"read {size}")
     assert asyncio.run(reader.aio.read("read 5")) == LARGE[:5]
     with pytest.raises(KeyError):
         reader.read("never put", if_exists=True)
@@ -388,7 +390,7 @@ def test_read_gives_all_bytes_of_any_size_and_leaves_no_copy(nodes):
 
 def test_read_and_get_into_need_no_daemon_once_they_are_direct():
     with cluster() as (holder, reader):
-        holder.put("small", b"abc", visible=True)
+        holder.put("small", b"abc")
         wait_until(lambda: reader.read("small")
                    and support.status(reader)["cluster"]["direct"]["reads"])
         assert b" direct reads of clients" in support.objctl(reader, "status")
@@ -404,7 +406,7 @@ def test_read_and_get_into_need_no_daemon_once_they_are_direct():
 def test_the_bytes_of_growing_objects_travel_about_once(size):
     values = {f"growing {number}": LARGE[number:size + 2 * number] for number in range(12)}
     with cluster() as (holder, reader):
-        holder.put_many(values, visible=True)
+        holder.put_many(values)
         assert all(reader.read(key, DEADLINE) == value for key, value in values.items())
         assert 1 <= support.status(reader)["cluster"]["pulled_bytes"] / (12 * size) < 1.2
 
@@ -429,7 +431,7 @@ def test_objctl_writes_no_bytes_of_a_second_put(deletes):
         first = process.stdout.read(1)  # the full pipe now stops objctl within its first range
         if deletes:
             holder.delete("large")
-        holder.put("large", bytes(len(LARGE)), replace=not deletes, visible=True)
+        holder.put("large", bytes(len(LARGE)), replace=not deletes)
         assert first + process.stdout.read() == LARGE[:8 * MIB]
         assert process.wait(DEADLINE) != 0
 
@@ -441,7 +443,7 @@ def test_get_into_takes_values_that_are_larger_than_the_node(awaits):
             return asyncio.run(reader.aio.get_into(*given)) if awaits else reader.get_into(*given)
 
         array, signed = np.zeros(len(LARGE), "u1"), np.frombuffer(LARGE, "i1")[:5 * MIB]
-        holder.put_many({"signed": signed, "state": {"w": signed, "step": 7}}, visible=True)
+        holder.put_many({"signed": signed, "state": {"w": signed, "step": 7}})
         with pytest.raises(ValueError, match="int8"):
             get_into("signed", array[:5 * MIB])
         with pytest.raises(ValueError, match=str(len(LARGE))):
@@ -459,7 +461,7 @@ def test_get_into_takes_values_that_are_larger_than_the_node(awaits):
 def test_get_into_reads_a_large_array_without_a_copy_on_the_node():
     square = np.arange(600 * 600.0).reshape(600, 600)
     with cluster() as (holder, reader):
-        holder.put_many({"rows": square, "columns": square.T}, visible=True)
+        holder.put_many({"rows": square, "columns": square.T})
         for key, wanted, order, place in [("rows", square, "C", "remote"),
                                           ("columns", square.T, "C", "remote"),
                                           ("columns", square.T, "F", "local")]:
@@ -470,7 +472,7 @@ def test_get_into_reads_a_large_array_without_a_copy_on_the_node():
 
 def test_ranges_of_metadata_are_the_same_here_and_on_another_node():
     with cluster() as (holder, reader):
-        holder.put("odd", np.arange(3, dtype="u1"), visible=True)
+        holder.put("odd", np.arange(3, dtype="u1"))
         whole = objd._values._encoding.encode(objd.Id.from_name("odd"), np.arange(3, dtype="u1"))[1]
         for store in holder, reader:
             read = objd._reads._ranges.Read(DEADLINE, False, True, True, in_metadata=True)

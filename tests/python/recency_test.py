@@ -9,6 +9,7 @@ import objd
 import support
 from objd._reads import _lookup
 from support import DEADLINE
+from support.places import is_here
 
 BLOCK = 4096
 ROOM = 2048  # blocks of a node
@@ -44,7 +45,7 @@ def use(way, store, keys):
 
 def assert_head_is_left(store):
     """After three quarters of the node were replaced."""
-    left = [key in store for key in HOT]
+    left = [is_here(store, key) for key in HOT]
     assert all(left[:len(HOT) // 2 - 64])
     assert not any(left[len(HOT) // 2 + 64:])
 
@@ -101,11 +102,11 @@ def test_uses_on_another_node_count(way, same_host):
         holder = stack.enter_context(support.start("8M", directory_listen=directory, **options))
         reader = stack.enter_context(support.start("8M", directory=directory, **options))
         fill(holder)
-        support.wait_until(lambda: reader.lookup(HOT[-1:], timeout=DEADLINE)[0].exists)
+        support.wait_until(lambda: support.status(reader)["cluster"]["has_leader"])
         use(way, reader, HOT)
         time.sleep(1)  # nothing shows that a notice has arrived
         put_cold(holder, ROOM // 2 - 128)
-        assert all(key in holder for key in HOT)
+        assert all(is_here(holder, key) for key in HOT)
         if way != "get_many":  # slow pulls count as several batches
             put_cold(holder, len(HOT) // 2 + 128)
             assert_head_is_left(holder)

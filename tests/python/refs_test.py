@@ -12,6 +12,7 @@ import pytest
 import objd
 import support
 from support import DEADLINE, Child, Cluster, script, wait_until
+from support.places import is_here
 
 kept = []
 
@@ -177,9 +178,9 @@ def test_refs_outlast_restarts_of_the_daemon_while_their_owner_is_idle(cluster):
 def test_a_rebuilt_object_stays_after_the_loss_of_its_owners_node(cluster):
     survivor, third, victim = (cluster.add() for _ in range(3))
     with objd.connect(victim.socket) as writer, objd.connect(survivor.socket) as reader:
-        reference = writer.put_ref("first", rebuild=lambda: "again", visible=True)
+        reference = writer.put_ref("first", rebuild=lambda: "again")
         victim.kill()
-        wait_until(lambda: reference.id in reader)
+        wait_until(lambda: is_here(reader, reference.id))
         outlast_grace(reader)
         assert reader.get(reference.id, 0) == "again"
         assert third.store.get(reference.id) == "again"

@@ -9,6 +9,7 @@ import pytest
 import objd
 import support
 from support import DEADLINE, MIB, Background, Child
+from support.places import is_here
 
 DATA = np.random.default_rng(1).bytes(2 * MIB)
 
@@ -31,7 +32,7 @@ def test_reads_of_another_node_fill_the_buffer(nodes, file, is_own_file):
     assert buffer[:MIB + 1] == b"\0" + DATA[5:MIB + 4] + b"\0"
     assert asyncio.run(second.aio.get_into(key, buffer[2 * MIB:], DEADLINE)) == len(DATA)
     assert second.get_into(key, buffer[:2 * MIB], DEADLINE) == len(DATA)
-    assert buffer == DATA * 2 and key not in second
+    assert buffer == DATA * 2 and not is_here(second, key)
     assert not is_own_file or file.read() == DATA * 2
     second.get_into(value, {"w": np.frombuffer(buffer, int, 1000)}, DEADLINE)
     assert buffer[:8000] == np.arange(1000).tobytes()
@@ -112,7 +113,7 @@ def test_an_interrupted_task_ends_only_when_nothing_can_write_to_its_buffer(node
         buffer[:] = bytes(len(DATA))
         return asyncio.CancelledError if task.cancelled() else type(task.exception())
 
-    nodes[0].put(key := objd.Id.random(), DATA, visible=True)
+    nodes[0].put(key := objd.Id.random(), DATA)
     with objd.connect(nodes[1].socket) as store:
         buffer = store.allocate(len(DATA))
         assert asyncio.run(interrupt()) is {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replacing, conditional and visible puts, on a node alone and on two real nodes."""
+"""Replacing and conditional puts, on a node alone and on two real nodes."""
 import asyncio
 import json
 import os
@@ -132,7 +132,7 @@ def test_objctl_replaces_and_compares(store):
     def put(value, *options):
         support.objctl(store, "put", "-", "--name", "k", *options, input=value)
 
-    put(b"1", "--if-version", "0", "--visible")
+    put(b"1", "--if-version", "0")
     put(b"2", "--replace")
     found = json.loads(support.objctl(store, "lookup", "--json", "name:k"))["version"]
     assert found == version(store)
@@ -142,16 +142,6 @@ def test_objctl_replaces_and_compares(store):
         with pytest.raises(subprocess.CalledProcessError):
             put(b"4", *options)
     assert store.get("k") == b"3"
-
-
-def test_visible_puts_are_found_at_once(nodes):
-    reader, writer = nodes
-    for number in range(100):
-        writer.put(f"one/{number}", b"x", visible=True)
-        assert reader.lookup([f"one/{number}"])[0]
-    keys = [f"many/{number}" for number in range(1000)]
-    writer.put_many(dict.fromkeys(keys, b"x"), visible=True)
-    assert all(reader.lookup(keys))
 
 
 @pytest.mark.parametrize("size, replicas", [(8, 1), (8, 2), (5 * MIB, 1)])
@@ -216,7 +206,7 @@ def test_a_durable_replace_returns_on_a_node_that_has_been_idle(tmp_path):
     with support.start(listen="127.0.0.1:0", spill_directory=tmp_path,
                        local_fs_capacity_threshold=1) as store:
         for number in range(3):
-            store.put(f"before {number}", 0, exclusive=True, timeout=support.DEADLINE)
-            time.sleep(0.7)  # after 0.5 s, the journal notes a put that seems unconfirmed
+            store.put(f"before {number}", 0, timeout=support.DEADLINE)
+            time.sleep(0.7)
             store.put("k", number, replace=True, durable=True, timeout=10)
             assert store.get("k") == number

@@ -148,7 +148,7 @@ def test_reads_wait_for_a_long_restart(cluster, has_directory):
         assert two.get("first", DEADLINE) == b"first"
         install(holder, f'[ -z "$fd" ] || {{ touch {holder.folder}/paused; sleep 4; }}')
         for key in "ab":
-            one.put(key, content(key), keep=False)
+            one.put(key, content(key), cache=True)
         ticket = one.ticket("a")
         restart = Background(holder.restart)
         wait_until((holder.folder / "paused").exists)
@@ -444,7 +444,7 @@ def test_the_wait_for_a_starting_daemon_counts_against_the_timeout_of_the_call(s
 def test_a_get_whose_time_has_gone_into_that_wait_does_not_call_a_remote_object_absent(cluster):
     holder, daemon = [cluster.add() for _ in range(2)]
     with objd.connect(holder.socket) as there, objd.connect(daemon.socket) as store:
-        there.put("remote", b"1", visible=True)
+        there.put("remote", b"1")
         daemon.kill()
         daemon.start()
         support.stop(daemon.process.pid)

@@ -17,6 +17,7 @@ import objd
 import support
 from objd import _keeper
 from support import MIB, objctl, wait_until
+from support.places import is_here
 
 
 def scopes(store):
@@ -166,7 +167,7 @@ def test_a_member_on_another_node_counts_until_that_node_is_lost():
         objctl(first, "scope", "end", "ended")
         assert "ended" not in first and "ended" not in second and "orphaned" in first
         support.kill(second)
-        wait_until(lambda: "orphaned" not in first)
+        wait_until(lambda: not is_here(first, "orphaned"))
 
 
 def test_bad_arguments_of_a_scope_are_refused(store):

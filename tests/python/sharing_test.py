@@ -274,7 +274,7 @@ def test_a_child_keeps_a_deleted_object_after_its_parent_is_killed(store):
 
 def test_the_parent_holds_the_pins_of_a_child_that_objd_refuses():
     with support.start(sessions_max=1) as store:
-        store.put("a", b"\1" * 20 * MIB, keep=False)
+        store.put("a", b"\1" * 20 * MIB, cache=True)
         held = [store.get_buffer("a")]
 
         def child():

@@ -335,23 +335,26 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
 
 @pytest.fixture(scope="module")
 def headless():
-    """A cluster whose directory has ended, and a node that knows the holders' addresses."""
+    """A cluster whose directory has ended, a node that knows the holders' addresses, and the names
+    of each holder that this node has never read."""
     with Holders() as cluster:
         reader = cluster.open(2).node()
         cluster.connect(reader)
         for holder, names in cluster.greetings.items():
             reader.get(holder.ticket(names[0]), DEADLINE)
+        unread = {holder: cluster.put(f"ticket{next(numbers)}", 50, [holder])
+                  for holder in cluster.holders}
         support.kill(cluster.head)
         wait_until(lambda: not figures(reader)["directory_connected"])
-        yield cluster, reader
+        yield cluster, reader, unread
 
 
 @pytest.mark.parametrize("way, count", [(gets, 2), (whole, 2), (blocking, 1), (blocking, 40),
                                         (awaited, 1), (awaited, 40)])
 def test_tickets_need_no_directory(headless, way, count):
-    cluster, reader = headless
+    cluster, reader, unread = headless
     values = {}
     for holder in itertools.islice(itertools.cycle(cluster.holders), count):
-        name, = cluster.put(f"ticket{next(numbers)}", 1, [holder], visible=False)
+        name = unread[holder].pop()
         values[holder.ticket(name)] = cluster.values[name]
     assert way(reader, list(values)) == list(values.values())

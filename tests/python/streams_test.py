@@ -11,6 +11,7 @@ import pytest
 
 import objd
 from support import DEADLINE, MIB, Background, Child, Cluster, is_blocked, script, start, wait_until
+from support.places import is_here
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +26,7 @@ def nodes(cluster):
     yield stores
     for store in stores:
         store.close()
-    wait_until(lambda: not any(each.store.list() for each in cluster))
+    wait_until(lambda: not any(each.store.list(cluster=False) for each in cluster))
     wait_until(lambda: cluster[0].report("scopes")["scopes"] == [])
 
 
@@ -165,7 +166,8 @@ def test_pieces_that_are_viewed_in_each_step_come_ahead(nodes):
         for number in range(3):
             stream.put(number)
         assert [next(steps).get() for _ in range(2)] == [0, 1]
-        wait_until(lambda: any(each.name.endswith("/step/2/0") for each in nodes[1].list()))
+        wait_until(lambda: any(each.name.endswith("/step/2/0")
+                               for each in nodes[1].list(cluster=False)))
 
 
 def test_an_exception_is_a_loss_after_the_whole_steps(nodes):
@@ -362,7 +364,7 @@ def test_a_new_run_follows_one_that_release_0_5_has_left_in_storage(nodes):
     with nodes[0].scope(run + "pieces", grace=0) as left:
         for name, record in [("stream/field/head", b"\x93objdst1" + struct.pack("<QQ", 0xab, 2)),
                              (run + "plan", struct.pack("<III", 1, 2, 1))]:
-            left.put(name, record, visible=True)
+            left.put(name, record)
         steps = reader(nodes[1])
         write(nodes[2], ["new"])
         assert read(steps) == [["new"]]
@@ -522,7 +524,7 @@ def test_pieces_come_ahead_only_as_far_as_they_fit(cluster, nodes):
     def pulled():
         return cluster[2].cluster()["pulled_bytes"]
 
-    nodes[2].put("plain", large(1, 5 * MIB), keep=False)
+    nodes[2].put("plain", large(1, 5 * MIB), cache=True)
     before, steps = pulled(), reader(nodes[2])
     ranks = [Background(lambda rank=rank: write(nodes[rank], [large(rank, 2 * MIB)] * 10, rank=rank,
                                                 ranks=2, depth=6)) for rank in range(2)]
@@ -530,7 +532,7 @@ def test_pieces_come_ahead_only_as_far_as_they_fit(cluster, nodes):
         assert [step.get_buffer(rank)[0] for rank in range(2)] == [0, 1]
         time.sleep(0.05)
     assert [each.result() for each in ranks] == [None] * 2
-    assert pulled() - before < 44 * MIB and "plain" in nodes[2]
+    assert pulled() - before < 44 * MIB and is_here(nodes[2], "plain")
     nodes[2].delete("plain")
 
 

@@ -38,7 +38,7 @@ def two_nodes():
     with support.start(**NODE) as reader:
         directory = support.status(reader)["cluster"]["directory"]
         with support.start(directory=directory, **NODE) as holder:
-            holder.put_many({key: bytes(MIB) for key in "abc"}, visible=True)
+            holder.put_many({key: bytes(MIB) for key in "abc"})
             reader.get("a", DEADLINE)
             yield reader, holder
 

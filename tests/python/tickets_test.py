@@ -9,7 +9,8 @@ import pytest
 
 import objd
 import support
-from support import DEADLINE, objctl, wait_until
+from support import DEADLINE, objctl
+from support.places import is_here
 
 OPTIONS = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo",
            "same_host": "off"}
@@ -61,12 +62,11 @@ def test_a_long_lookup_with_duplicates_keeps_its_order(nodes):
     for size in range(1, 8):
         producer.put(f"long/{size}", bytes(size))
     consumer.put("long/8", bytes(8))
-    wait_until(lambda: all(consumer.lookup([f"long/{size}" for size in range(1, 8)])))
     sizes = [index % 11 for index in range(20_001)]
     found = consumer.lookup([f"long/{size}" for size in sizes], DEADLINE)
     assert [each.size for each in found] == [size if size <= 8 else 0 for size in sizes]
     assert [each.place for each in found[7:10]] == ["remote memory", "local memory", "nowhere"]
-    assert "long/1" not in consumer
+    assert not is_here(consumer, "long/1")
 
 
 @pytest.mark.parametrize("count", [3, 5000])
@@ -95,8 +95,8 @@ def test_a_ticket_travels_as_bytes_text_or_pickle(store):
 
 def test_tickets_work_and_nothing_is_absent_without_the_directory():
     with cluster() as (host, producer, consumer):
-        host.close()
         producer.put("late", b"value", ttl=600)
+        host.close()
         unknown, = consumer.lookup(["late"], 0.2)
         assert unknown.exists is None
         with pytest.raises(TimeoutError):

@@ -17,7 +17,7 @@ def nodes():
     options = {"listen": "127.0.0.1:0", "transport": support.TRANSPORT, "net_devices": "lo"}
     with (support.start(directory_listen=directory, **options) as first,
           support.start(directory=directory, **options) as second):
-        second.put("joined", 1, exclusive=True, timeout=support.DEADLINE)
+        second.put("joined", 1, timeout=support.DEADLINE)
         yield first, second
 
 
@@ -36,7 +36,7 @@ def version(store):
 
 
 def test_a_value_has_the_version_of_its_put_on_every_node(nodes, call):
-    nodes[0].put("k", "one", visible=True)
+    nodes[0].put("k", "one")
     for store in nodes:
         assert call(store, "get_versioned", "k", support.DEADLINE) == ("one", version(nodes[0]))
     assert call(nodes[1], "get_versioned", "none", default=None) == (None, 0)

@@ -18,7 +18,7 @@ PUTS = ["store.put('b', bytes(20 << 20), timeout=None)",
 
 
 def fill(store):
-    store.put("filler", bytes(20 * MIB), keep=False)
+    store.put("filler", bytes(20 * MIB), cache=True)
     return store.get_buffer("filler")
 
 
@@ -49,14 +49,12 @@ def test_timeouts(store):
     draft.abort()
 
 
-def test_a_get_without_timeout_waits_for_an_object_that_exists(store):
-    draft = store.create("slow", 0)
-    waiters = [blocked("store.get('slow')", store), blocked("store.get_many(['slow'])[0]", store),
-               Background(lambda: asyncio.run(store.aio.get("slow")))]
-    with pytest.raises(TimeoutError):
-        store.get("slow", 0.5)  # by now their search of 0.1 s is over
-    draft.seal()
-    assert [waiter.result() for waiter in waiters] == [b"", b"", b""]
+def test_a_get_without_timeout_waits_for_no_seal(store):
+    with store.create("unsealed", 0):
+        for get in (store.get, lambda key: store.get_many([key]),
+                    lambda key: asyncio.run(store.aio.get(key))):
+            with pytest.raises(KeyError):
+                get("unsealed")
 
 
 def test_get_many_collects_objects_over_several_attempts(store):

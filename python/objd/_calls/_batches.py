@@ -5,10 +5,6 @@ obj_get_many() and obj_wait() cannot be cancelled, and separate gets are no subs
 admits the objects of one obj_get_many() together, so that callers short of memory do not deadlock.
 These calls therefore run in a helper thread, in attempts of limited length. After an interruption
 the helper finishes its attempt and drops the result.
-
-A get without a timeout begins with a short search. If that times out, an object is in transit or
-unsealed, or the directory is slow. The get goes on with `if_exists`, so that it waits for no put.
-If that misses an object, another search tells an absent one from an unsealed one.
 """
 import functools
 import itertools
@@ -24,7 +20,7 @@ from objd import _core, _errors, _garbage, _reports
 from objd._calls import _parts
 from objd._calls._deadline import Deadline as Deadline
 from objd._calls._parts import Keys, Terms, Tolerated
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
+from objd._core import ARRIVAL_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 from objd._reads import _lookup
 from objd._values import _encoding
 
@@ -198,14 +194,16 @@ def _pin_batch(client: Client, keys: Keys, terms: Terms, kinds: Tolerated) -> li
 def _pin_rest(client: Client, keys: Keys, slots: list[Slot], message: str, terms: Terms,
               kinds: Tolerated) -> None:
     """Goes on after the first attempt, until each slot has a pin or an exception."""
-    deadline, if_exists = terms.deadline, terms.if_exists
-    must_exist = terms.must_exist or if_exists
-    seconds, follows_search, slices = 0.0, False, itertools.count(1)
+    deadline, if_exists, awaits_rebuilds = terms
+    seconds, slices = 0.0, itertools.count(1)
     while True:
         failed = {index: status for index, status in enumerate(slots) if isinstance(status, int)}
         final = set(failed.values()) - {_errors.OK, _errors.TIMEOUT}
-        if not must_exist or seconds == 0 or follows_search:
+        if not if_exists or seconds == 0:
             final.discard(_errors.NOT_FOUND)
+        if if_exists and awaits_rebuilds and _errors.LOST in final:
+            final.remove(_errors.LOST)
+            if_exists = seconds == 0  # the first attempt has called nothing absent
         if final:
             for index in [index for index, status in failed.items() if status in final]:
                 error = _errors.from_status(failed.pop(index), message, keys[index])
@@ -216,24 +214,18 @@ def _pin_rest(client: Client, keys: Keys, slots: list[Slot], message: str, terms
             seconds = min(seconds, deadline.seconds())
         elif deadline.is_poll or (seconds > 0 and deadline.left() == 0):
             for index, status in failed.items():
-                status = _errors.TIMEOUT if follows_search else status
                 error = _errors.from_status(status, message, keys[index], waited=seconds > 0)
                 fail(slots, index, error, kinds)
             return
         else:
             if len(failed) < len(slots):
                 drop_pins(slots, range(len(slots)))
-            if follows_search:
-                seconds, follows_search = SEARCH_SECONDS, False
-            elif seconds > 0 and _errors.NOT_FOUND in failed.values():
+            if seconds == 0 or _errors.NOT_FOUND in failed.values():
                 seconds = _ATTEMPT_SECONDS
-            elif seconds > 0:  # all exist, so a long attempt ends when they arrive
+            else:  # all exist, so a long attempt ends when they arrive
                 seconds = max(ARRIVAL_SECONDS, 2 * seconds)
-                follows_search = must_exist and not if_exists
-            else:
-                seconds = SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS
             seconds = min(seconds, deadline.seconds())
-        message = _fill(client, keys, slots, seconds, if_exists or follows_search, slices)
+        message = _fill(client, keys, slots, seconds, if_exists, slices)
 
 
 def _fill(client: Client, keys: Keys, slots: list[Slot], seconds: float, if_exists: bool,

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 
 from objd import _errors
 from objd._calls._deadline import Deadline
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
+from objd._core import ARRIVAL_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 from objd._reads._lookup import Presence
 
 _Result = TypeVar("_Result")
@@ -20,7 +20,7 @@ Keys = tuple[str | Id | Ticket, ...]
 Tolerated = tuple[type[Exception], ...]
 
 _GET_BATCH = 65536  # the default of objd's client_pins_max
-_BRIEF_SECONDS = 2 * SEARCH_SECONDS  # an attempt that has time for a whole search
+_BRIEF_SECONDS = 0.2  # an attempt that has time for the directory's answer on a busy machine
 _SECONDS_PER_KEY = 50e-6
 _WAIT_SECONDS = 1.0
 _SLOW_BYTES_PER_SECOND = 100e6
@@ -33,14 +33,15 @@ _ALL = (_errors.Error,)
 
 class Terms(NamedTuple):
     deadline: Deadline
-    must_exist: bool  # the caller gave no timeout, so the get searches as _batches.py describes
-    if_exists: bool
+    if_exists: bool  # the get waits for no put
+    # It asks again without `if_exists` for lost objects, since only that waits for a rebuild.
+    awaits_rebuilds: bool = False
 
 
 def terms_of(timeout: float | None | EllipsisType, if_exists: bool) -> Terms:
     if isinstance(timeout, EllipsisType):
-        return Terms(Deadline(ARRIVAL_SECONDS), True, if_exists)
-    return Terms(Deadline(timeout), False, if_exists)
+        return Terms(Deadline(ARRIVAL_SECONDS), True, not if_exists)
+    return Terms(Deadline(timeout), if_exists)
 
 
 class Node(Protocol):
@@ -83,8 +84,7 @@ async def pins(node: Node, keys: Keys, terms: Terms, kinds: Tolerated) -> list[P
 async def _pins_in_parts(node: Node, keys: Keys, terms: Terms, kinds: Tolerated,
                          length: int) -> list[Pin | Exception]:
     """All parts get what exists before any waits for a put, which may take all the time."""
-    waits = len(keys) > length and not (terms.must_exist or terms.if_exists
-                                        or terms.deadline.is_poll)
+    waits = len(keys) > length and not (terms.if_exists or terms.deadline.is_poll)
     first = terms._replace(if_exists=True) if waits else terms
     slots: list[Pin | Exception] = []
     try:
@@ -185,7 +185,7 @@ class Copies:
     async def _attempt(self, part: Sequence[int], seconds: float) -> list[Any]:
         """Returns a result for each of these keys, and notes those that need another attempt."""
         deadline = Deadline(self._share(seconds + len(part) * _SECONDS_PER_KEY))
-        terms = Terms(deadline, self._terms.must_exist, self._terms.if_exists)
+        terms = self._terms._replace(deadline=deadline)
         slots = await pins(self._node, _chosen(self._keys, part), terms, _ALL)
         try:
             if self._open or {*map(type, slots)} != {Pin}:

@@ -23,7 +23,7 @@ class Attempts:
         """Returns the timeout of the next call."""
         return max(self._deadline.left(), _LEAST_SECONDS)
 
-    def pause_after(self, conflict: _errors.ExistsError) -> float:
+    def pause_after(self, conflict: _errors.Error) -> float:
         """Returns the seconds until the next attempt, or raises if there must be none."""
         if conflict.outcome_unknown:
             raise conflict

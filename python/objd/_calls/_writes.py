@@ -83,11 +83,11 @@ def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
     return [_buffers.part(buffer) for buffer in buffers], b""
 
 
-def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None, cache: bool,
-         scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
-         durable: bool, replace: bool = False, visible: bool = False,
-         if_version: int | None = None) -> Batch | DeviceBatch:
-    given = keep, cache, scope, ttl, exclusive, replicas, durable, replace, visible, if_version
+def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None = None,
+         cache: bool = False, scope: str | None = None, ttl: float | None = None,
+         exclusive: bool = False, replicas: int = 1, durable: bool = False, replace: bool = False,
+         miss_fast: bool = False, if_version: int | None = None) -> Batch | DeviceBatch:
+    given = keep, cache, scope, ttl, exclusive, replicas, durable, replace, miss_fast, if_version
     options = PutOptions(None, *given)
     keys = []
     objects: list[Any] = []

@@ -7,6 +7,7 @@ import operator
 from collections.abc import AsyncIterator, Iterator
 
 from objd._core import Client, Id, Pages, gap_text
+from objd._errors import Error, LostError, UnavailableError
 
 _log = logging.getLogger("objd")
 
@@ -26,19 +27,20 @@ class Entry:
     """An object, with the options of its put; or a common prefix of names.
 
     It has `id`, `name` (or None), `size` in bytes, `state` ("creating", "sealed" or "spilled") and
-    `copies`, the number of nodes that have the object. A common prefix has `is_prefix`, the state
+    `copies`, the number of nodes that have the object. A kept object without a copy has the state
+    "lost", or "missing" while its node is silent. A common prefix has `is_prefix`, the state
     "prefix" and size 0. Bytes of a name that are not UTF-8 appear as surrogates, so every name
     works as a key.
 
     `==` ignores the `version` of the put and the `owner`, which is a user id or None. The options
-    are `keep`, `cache`, `scope`, `exclusive`, `replicas`, `durable` and `ttl`, which is the time
-    that is left.
+    are `keep`, `cache`, `scope`, `replicas`, `durable` and `ttl`, which is the time that is left.
+    `exclusive` is true of every object.
     """
 
     id: Id
     name: str | None
     size: int  # of the data, in bytes
-    state: str  # "creating", "sealed", "spilled" or "prefix"
+    state: str  # "creating", "sealed", "spilled", "missing", "lost" or "prefix"
     copies: int  # nodes that have it; 1 unless the cluster was asked
     keep: bool
     cache: bool
@@ -56,16 +58,16 @@ class Listing:
     """One pass over a list. It belongs to one thread at a time."""
 
     def __init__(self, client: Client, prefix: str | None, cluster: bool, after: str | None,
-                 delimiter: str | None, with_missing: bool = False) -> None:
-        """With `with_missing`, the caller looks at `gaps`. Otherwise they are logged."""
+                 delimiter: str | None, partial: bool, warns: bool = True) -> None:
+        """A gap raises, or with `partial` is logged. Without `warns`, the caller reads `gaps`."""
         if delimiter == "":
             raise ValueError("the delimiter is empty: pass None for a list without one")
         self._pages = Pages(client, "" if prefix is None and after is not None else prefix, after,
                             delimiter)
         self._prefix = prefix
         self._cluster = cluster
-        self._with_missing = with_missing
-        self._has_warned = False
+        self._partial = partial
+        self._warns = warns
 
     @property
     def gaps(self) -> Gap:
@@ -93,12 +95,28 @@ class Listing:
                 yield entry
 
     def _page(self, limit: int | None = None) -> list[Entry]:
-        page = self._pages.list_next(self._cluster, limit, with_missing=self._with_missing)
-        if self._pages.gaps and not (self._with_missing or self._has_warned):
-            self._has_warned = True
+        page = self._pages.list_next(self._cluster, limit)
+        if self._pages.gaps and not self._partial:
+            raise error_of_gaps(self.gaps, self._prefix)
+        if self._pages.gaps and self._warns:
+            self._warns = False
             _log.warning("the list of %r may be incomplete: %s", self._prefix or "",
                          gap_text(self._pages.gaps))
         return [Entry(*fields) for fields in page]
+
+
+def is_gone(entry: Entry) -> bool:
+    return entry.state in ("missing", "lost")
+
+
+def error_of_gaps(gaps: Gap, prefix: str | None) -> Error:
+    """Only the gap of a crash does not end by waiting."""
+    kind = LostError if Gap.CRASH in gaps else UnavailableError
+    return kind(with_advice(gap_text(gaps)), prefix)
+
+
+def with_advice(why: str) -> str:
+    return f"{why}; the option `partial` takes what is there"
 
 
 def _position(entry: Entry) -> tuple[bool, bytes]:
@@ -116,15 +134,17 @@ def pages_to_delete(client: Client, prefix: str, force: bool) -> Pages:
     return Pages(client, prefix, None)
 
 
-def delete_prefix(client: Client, prefix: str, force: bool) -> int:
+def delete_prefix(client: Client, prefix: str, force: bool, partial: bool) -> int:
     pages = pages_to_delete(client, prefix, force)
     deleted = 0
     while not pages.done:
         deleted += pages.delete_next()
-    warn_of_undeleted(pages, prefix)
+    check_deleted(pages, prefix, partial)
     return deleted
 
 
-def warn_of_undeleted(pages: Pages, prefix: str) -> None:
-    if gaps := pages.gaps & (Gap.UNKNOWN | Gap.UNFLUSHED):
+def check_deleted(pages: Pages, prefix: str, partial: bool) -> None:
+    if gaps := Gap(pages.gaps) & ~Gap.CRASH:  # what a crash has taken needs no delete
+        if not partial:
+            raise error_of_gaps(gaps, prefix)
         _log.warning("objects of %r may stay: %s", prefix, gap_text(gaps))

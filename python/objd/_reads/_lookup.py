@@ -1,17 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looks up many objects at once. Ctrl-C takes effect between two attempts."""
 import dataclasses
-import time
 
 from objd._calls._deadline import Deadline
-from objd._core import SEARCH_SECONDS, Client, Id, Ticket, look_up
-from objd._errors import TimedOutError
+from objd._core import Client, Id, Ticket, look_up
+from objd._errors import Error, LostError, TimedOutError
 
 _BATCH = 16384
 _FIRST_ATTEMPT_SECONDS = 0.1
 _LONGEST_ATTEMPT_SECONDS = 1.0
-_ANSWER_SECONDS = 10.0
-SEARCH_PAUSE_SECONDS = 0.01
+ANSWER_SECONDS = 10.0
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -19,8 +17,8 @@ class Presence:
     """Where the nearest copy of an object is. It is true if the object exists.
 
     It has that copy's `place`, and `size` and `metadata_size` in bytes. `version` names the put on
-    all nodes, and is 0 unless the object exists. The truth value of an unknown presence raises
-    TimeoutError rather than pass for absent.
+    all nodes, and is 0 unless the object exists. Rather than pass for absent, the truth value
+    of a lost object raises LostError, and that of an unknown presence TimeoutError.
     """
 
     # presences() in python/core/tickets.pxi sets these without the constructor.
@@ -31,10 +29,14 @@ class Presence:
 
     @property
     def exists(self) -> bool | None:
-        """Whether the object exists; None if the directory did not say in time."""
-        return None if self.place == "unknown" else self.place not in ("nowhere", "creating")
+        """Whether the object exists; None if it is lost, or if the directory has not said."""
+        if self.place in ("unknown", "lost"):
+            return None
+        return self.place not in ("nowhere", "creating")
 
     def __bool__(self) -> bool:
+        if self.place == "lost":
+            raise LostError("the object is lost, since its last copy is gone: put or delete it")
         if self.exists is None:
             raise TimedOutError("the directory did not say in time whether the object exists; "
                                 "`exists` is None for it")
@@ -51,17 +53,13 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
     return found
 
 
-def search(client: Client, key: str | Id) -> bool:
-    """Returns whether the object exists or is being created.
-
-    It asks for a short while, because the report of a put may not have reached the directory yet.
-    """
-    deadline = Deadline(SEARCH_SECONDS)
-    while lookup(client, (key,), _ANSWER_SECONDS)[0].place == "nowhere":
-        if deadline.left() == 0:
-            return False
-        time.sleep(SEARCH_PAUSE_SECONDS)
-    return True
+def truth_of(found: Presence, key: object) -> bool:
+    """Like bool(), but an error names the key."""
+    try:
+        return bool(found)
+    except Error as error:
+        error.key = key
+        raise
 
 
 def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
@@ -71,9 +69,9 @@ def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
                                  is_use)
     while has_unknown:
         seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
-        if seconds == 0:
+        unknown = [index for index, each in enumerate(found) if each.place == "unknown"]
+        if seconds == 0 or not unknown:
             break
-        unknown = [index for index, each in enumerate(found) if each.exists is None]
         again, has_unknown = look_up(client, tuple(keys[index] for index in unknown), seconds,
                                      Presence, miss_fast, is_use)
         for index, each in zip(unknown, again):

@@ -3,14 +3,13 @@
 import dataclasses
 import functools
 import operator
-import time
 from collections.abc import Iterable
 from types import EllipsisType
 from typing import Any, NamedTuple
 
 from objd import _errors
 from objd._calls._steps import Budget, StagedRead, Steps as Steps, run as run  # noqa: F401
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
+from objd._core import ARRIVAL_SECONDS, Client, Id, RangeCall
 from objd._device import _device_bytes
 from objd._device._device_reads import DeviceRead
 from objd._reads import _allocations
@@ -21,7 +20,6 @@ Versions = int | Iterable[int | None] | None
 _Given = tuple[str | Id, int, Any]
 _Range = tuple[str | Id, int, Any, int | None]  # with the version that it must have
 
-_SEARCH_PAUSE_SECONDS = 0.01
 _OFFSET_MAX = (1 << 63) - 1  # beyond the end of any object
 
 
@@ -95,12 +93,10 @@ class Read:
 
     def _read(self, ranges: list[_Range]) -> Steps:
         """Returns a _Got or an exception for each range."""
-        if not isinstance(self.timeout, EllipsisType):
-            outcomes = yield from self._attempt(ranges, self.timeout, not self.if_exists)
-        elif self.if_exists:
+        if isinstance(self.timeout, EllipsisType):
             outcomes = yield from self._attempt(ranges, ARRIVAL_SECONDS, False)
         else:
-            outcomes = yield from self._search(ranges)
+            outcomes = yield from self._attempt(ranges, self.timeout, not self.if_exists)
         return self._checked(outcomes)
 
     def _read_to_devices(self, ranges: list[_Range], client: Client | None) -> Steps:
@@ -150,21 +146,6 @@ class Read:
                    for index, size in sizes.items()):
                 return outcomes
 
-    def _search(self, ranges: list[_Range]) -> Steps:
-        """Asks for missing objects a little longer, since the report of a put may be on its way."""
-        end = time.monotonic() + SEARCH_SECONDS
-        outcomes = yield from self._attempt(ranges, ARRIVAL_SECONDS, False)
-        while time.monotonic() < end:
-            missing = [index for index, each in enumerate(outcomes)
-                       if isinstance(each, _errors.NotFoundError)]
-            if not missing:
-                break
-            yield _SEARCH_PAUSE_SECONDS
-            again = yield from self._attempt([ranges[i] for i in missing], ARRIVAL_SECONDS, False)
-            for index, outcome in zip(missing, again):
-                outcomes[index] = outcome
-        return outcomes
-
     def _attempt(self, ranges: list[_Range], timeout: float | None, waits: bool) -> Steps:
         call = RangeCall(ranges, timeout, waits, self.clip, self.miss_fast, self.in_metadata)
         yield StagedRead(call, timeout) if self.is_staged else call
@@ -179,7 +160,7 @@ class Read:
                 continue
             # libobj describes only the first failure.
             text, message = message or f"the range at {offset} was not read", ""
-            error = _errors.of_range(status, text, key, waits, has_time)
+            error = _errors.from_status(status, text, key, waits and has_time)
             if isinstance(error, _errors.RangeError):
                 error.object_size = got[0]
             outcomes.append(error)

@@ -17,7 +17,7 @@ from typing import Any
 from objd._calls import _writes
 from objd._calls._batches import Deadline
 from objd._core import Id, Pin
-from objd._errors import DisconnectedError, Error, ExistsError, NotFoundError
+from objd._errors import DisconnectedError, Error, ExistsError, NotFoundError, UnavailableError
 from objd._reads._lookup import Presence
 from objd._reads._ranges import Read, run
 from objd.kv import _dtypes
@@ -76,7 +76,7 @@ class Calls:
         self._uploaders = concurrent.futures.ThreadPoolExecutor(_DEVICE_READERS, "objd kv uploads")
         self._copier = concurrent.futures.ThreadPoolExecutor(2, "objd kv held")  # never waits
         self._writer = concurrent.futures.ThreadPoolExecutor(1, "objd kv writes")
-        # Its calls wait for the leader, which must not hold up plain writes.
+        # Its calls wait for other holders, which must not hold up plain writes.
         self._replacer = concurrent.futures.ThreadPoolExecutor(1, "objd kv replaces")
 
     def close(self) -> None:
@@ -149,8 +149,12 @@ class Calls:
         # Of a repeated key, the first page is stored.
         first = {name: index for index, name in reversed(list(enumerate(call.names)))}
         indices = sorted(first.values())
-        found = dict(zip(indices, await self._look_up(session, (call.names[n] for n in indices))))
+        # The puts themselves tell which pages other nodes have, so the directory is asked first only
+        # to save copies from a device. This node's answer shows that the daemon is not frozen.
+        found = dict(zip(indices, await self._look_up(session, (call.names[n] for n in indices),
+                                                      is_local=not call.pages.streams.devices)))
         await self._put(session, call, [n for n in found if not found[n].exists], replace=False)
+        # A page that exists may have another size or dtype.
         if taken := [n for n, each in call.outcomes.items() if isinstance(each, ExistsError)]:
             found.update(zip(taken, await self._look_up(session, (call.names[n] for n in taken))))
         stored = {n: each for n, each in found.items() if each.exists}
@@ -181,9 +185,11 @@ class Calls:
             self.link.abandon_if_silent(call.session)
         self._watch_later(call, end)
 
-    async def _look_up(self, session: Session, names: Iterable[str]) -> list[Presence]:
+    async def _look_up(self, session: Session, names: Iterable[str],
+                       is_local: bool = False) -> list[Presence]:
         """Has its own timeout, because libobj would wait 10 s longer for a stopped daemon."""
-        lookup = session.store.aio.lookup(names, self._lookup_timeout, miss_fast=True)
+        lookup = session.store.aio.lookup(names, 0 if is_local else self._lookup_timeout,
+                                          miss_fast=True)
         return await asyncio.wait_for(lookup, 2 * self._lookup_timeout)
 
     async def _compare(self, session: Session, call: Call, found: dict[int, Presence]) -> Outcomes:
@@ -265,11 +271,12 @@ class Calls:
                 # With a scope from $OBJD_SCOPE, the pages would end with the job.
                 puts = _writes.puts(
                     {call.names[n]: (parts, call.labels[n]) for n, parts in batch.items()}, _encode,
-                    _left(deadline), keep=None, cache=True, scope="", ttl=None, exclusive=False,
-                    replicas=1, durable=False, replace=replace)
+                    _left(deadline), cache=True, scope="", replace=replace, miss_fast=True)
                 errors = session.store._write(puts, return_exceptions=True)
                 for index, error in zip(batch, errors):
-                    call.outcomes[index] = error or True
+                    # Without a leader, or beside a failed node, a page is just not saved.
+                    is_skipped = isinstance(error, UnavailableError)
+                    call.outcomes[index] = False if is_skipped else error or True
                     call.stored_bytes += 0 if error else call.pages.sizes[index]
 
         def put_and_close() -> None:

@@ -218,8 +218,8 @@ class PrefixCache:
     def write(self, keys: Iterable[str], pages: Blocks | Iterable[Any]) -> Hits:
         """Stores the pages that the cluster lacks, or has in another size or dtype.
 
-        The rest is True. Other nodes find a new page a moment later. The pages of a generator are
-        copied one by one, since it may reuse their memory.
+        The rest is True. A page that would have to wait for a leader or a failed node is False. The
+        pages of a generator are copied one by one, since it may reuse their memory.
         """
         return self._submit(self._calls.write, keys, pages)
 

@@ -40,8 +40,8 @@ class Writer:
         self._kinds, self._sizes, self._versions = (array.array(code) for code in "IQQ")
 
     def put(self, keys: list[str], samples: _writes.Items) -> None:
-        self._store._write(_writes.puts(samples, self._encode, self._timeout, None, False,
-                                        self._scope, None, False, self._replicas, False), False)
+        self._store._write(_writes.puts(samples, self._encode, self._timeout, scope=self._scope,
+                                        replicas=self._replicas), False)
         for found in self._store.lookup(keys, _SECONDS):
             self._sizes.append(found.size)
             self._versions.append(found.version)

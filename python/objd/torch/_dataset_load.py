@@ -116,7 +116,8 @@ class Load:
         stored = {}
         for (key, index), found in zip(chosen.items(), self.member.lookup(chosen, _LOOKUP_SECONDS)):
             if found.exists:
-                with contextlib.suppress(NotFoundError, ExistsError):  # lost or put again just now
+                # It may have been lost or put again just now.
+                with contextlib.suppress(NotFoundError, LostError, ExistsError):
                     stored[index] = _catalog.read_sample(self.member, key, found, _SAMPLE_SECONDS)
         if (changed := _source_check.find_change(source, stored)) is not None:
             raise self._mismatch(f"has another sample at {changed} than the source")
@@ -144,7 +145,7 @@ class Load:
             try:
                 claim = stack.enter_context(
                     self.member.scope(f"dataset-{uuid.uuid4().hex}", grace=0))
-                claim.put(f"{self._name}/loader", b"", exclusive=True, timeout=self._seconds)
+                claim.put(f"{self._name}/loader", b"", timeout=self._seconds)
             except ExistsError:
                 return False
             except Error as error:
@@ -172,7 +173,7 @@ class Load:
 
     def _stored_scope(self) -> str:
         key = f"{self._name}/length"
-        return self.member.describe(key, cluster=key not in self.member).scope or ""
+        return self.member.describe(key, cluster=not self.member._contains(key)).scope or ""
 
     def _load(self, source: Sequence[Any], scope: str) -> None:
         store, name = self.member, self._name
@@ -189,7 +190,7 @@ class Load:
                 store.delete_prefix(f"{name}/samples/")
             raise
         store.put(f"{name}/length", len(source), scope=scope, replicas=self._replicas,
-                  exclusive=True, timeout=self._seconds)
+                  timeout=self._seconds)
 
     def _repair(self, source: Sequence[Any], scope: str) -> None:
         lost = self._lost(len(source))

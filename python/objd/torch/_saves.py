@@ -33,7 +33,7 @@ from objd._errors import (
     DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
     UnavailableError)
 from objd._reads import _lookup
-from objd._reads._listing import Entry
+from objd._reads._listing import Entry, is_gone
 from objd._replicas import Replicas
 from objd._store import Store
 from objd.torch import _commits
@@ -108,6 +108,7 @@ class _View:
     unfinished: list[Save]  # those of `saves` whose writer has not got from commit to record
     recorded: frozenset[str] = frozenset()  # the scopes that the record has
     highest_step: int | None = None  # that the name has had; above the newest if a run went back
+    is_record_lost: bool = False
 
     def add(self, save: Save, is_ending: bool = False) -> None:
         """Only a save that is ending now is known to overlap those that have begun after it."""
@@ -148,7 +149,7 @@ class Saves:
         return f"{self.name}/shards/{save.scope}/{rank}/{number}"
 
     def put_options(self, save: Save) -> dict[str, Any]:
-        return {"scope": save.scope, "durable": self.durable, "visible": True}
+        return {"scope": save.scope, "durable": self.durable}
 
     def start(self) -> Save:
         """Begins a save. If the record is out of reach now, plan() numbers it."""
@@ -234,7 +235,7 @@ class Saves:
                 # A save that is still in the record was not retired before `member` joined.
                 if self._version() == view.version or save in (view := self._view()).saves:
                     return save
-            except (NotFoundError, TimedOutError, UnavailableError) as error:
+            except (NotFoundError, LostError, TimedOutError, UnavailableError) as error:
                 if save in (view := self._view()).saves:
                     raise self._explain(error, save, view) from None
             if member is not None:
@@ -247,8 +248,11 @@ class Saves:
             self._check(self._sampled_keys(save))
 
     def record(self) -> _View:
-        text, version = self.store.get_versioned(self.record_key(), self.timeout, if_exists=True,
-                                                 default=None)
+        try:
+            text, version = self.store.get_versioned(self.record_key(), self.timeout,
+                                                     if_exists=True, default=None)
+        except LostError:
+            return _View([], [], 0, [], is_record_lost=True)
         return _View([], [], version, []) if text is None else self._parse(text, version)
 
     def probe(self, save: Save) -> None:
@@ -275,7 +279,8 @@ class Saves:
         """Returns the checkpoints, the newest first."""
         saves = self._view().saves
         entries = {entry.name: entry for part in ("commits", "shards")
-                   for entry in self.store.iter(f"{self.name}/{part}/", cluster=True)}
+                   for entry in self.store.iter(f"{self.name}/{part}/", partial=True)
+                   if not is_gone(entry)}
         found = []
         for save in reversed(saves):
             own = [entries.get(key) for key in self._keys(save)]
@@ -310,7 +315,7 @@ class Saves:
         keys = {key: save.scope for save in saves for key in self._sampled_keys(save)}
         answers: _Presence = {save.scope: set() for save in saves}
         for scope, found in zip(keys.values(), _look_up(self.store, keys)):
-            answers[scope].add(found.exists)
+            answers[scope].add(False if found.place == "lost" else found.exists)
         return answers
 
     def _explain(self, error: Error, save: Save, view: _View) -> Error:
@@ -341,14 +346,14 @@ class Saves:
         # A scope is lasting only after its commit, so the commits must be listed after this.
         lasting = self._lasting_shards() if view.version == 0 else {}
         known, prefix = view.scopes(), f"{self.name}/commits/"
-        for entry in self.store.list(prefix, cluster=True):
+        for entry in self.store.list(prefix, partial=True):
             match = re.fullmatch(rf"(\d+)-({_SCOPE})", str(entry.name).removeprefix(prefix))
-            if match and match[2] not in known and entry.state != "creating":
+            if match and match[2] not in known and entry.state in ("sealed", "spilled"):
                 self._add_commit(view, entry, Save(match[2], int(match[1]), entry.version))
         for scope in lasting.keys() - view.scopes():  # their commits are lost
             before = [each.number for each in view.saves if each.time_ns < lasting[scope]]
             view.add(Save(scope, max(before, default=-1), lasting[scope]))
-        if view.version == 0 and self._is_record_lost():
+        if view.is_record_lost:
             # This stands for the newer saves that may have been lost with the record.
             others = [each.number for each in view.saves if each != own]
             view.add(Save(_UNKNOWN_SCOPE, 1 + max(others, default=-1)))
@@ -366,7 +371,7 @@ class Saves:
                     "upgrade it, or use another name", self.record_key())
 
     def _add_commit(self, view: _View, entry: Entry, save: Save) -> None:
-        with contextlib.suppress(NotFoundError):
+        with contextlib.suppress(NotFoundError, LostError):
             commit = _commits.read(self.store, entry.id, self.timeout)
             save = dataclasses.replace(save, **commit.save)
             if commit.awaits_record:
@@ -375,16 +380,10 @@ class Saves:
                 view.unfinished.append(save)
         view.add(save)
 
-    def _is_record_lost(self) -> bool:
-        """Only a range read tells a lost object from one that was never put."""
-        [outcome] = self.store.read_ranges([(self.record_key(), 0, 0)], self.timeout,
-                                           if_exists=True, return_exceptions=True)
-        return isinstance(outcome, LostError)
-
     def _shard_scopes(self) -> set[str]:
         prefix = f"{self.name}/shards/"
         names = (str(entry.name).removeprefix(prefix)
-                 for entry in self.store.iter(prefix, cluster=True, delimiter="/"))
+                 for entry in self.store.iter(prefix, delimiter="/", partial=True))
         return {name[:-1] for name in names if re.fullmatch(_SCOPE + "/", name)}
 
     def _lasting_shards(self) -> dict[str, int]:
@@ -392,13 +391,13 @@ class Saves:
         scopes = self._shard_scopes()
         return {scope: entry.version
                 for scope in scopes and scopes & _reports.lasting_scopes(self.store)
-                for entry in self.store.list(f"{self.name}/shards/{scope}/", cluster=True, limit=1)}
+                for entry in self.store.list(f"{self.name}/shards/{scope}/", limit=1, partial=True)}
 
     def _put_commit(self, save: Save, metadata: object, replicas: Replicas) -> None:
         with self.writing(save):
             try:
                 self._check(self._keys(save)[1:])
-            except NotFoundError as error:
+            except (NotFoundError, LostError) as error:
                 raise LostError("this shard is gone, so the save was given up: its node failed, or "
                                 "a rank was later than `grace`", error.key) from None
 
@@ -426,7 +425,7 @@ class Saves:
             try:
                 self._put_record(view, replicas, attempts.seconds())
                 break
-            except ExistsError as conflict:
+            except (ExistsError, LostError) as conflict:  # the record has changed since the view
                 time.sleep(attempts.pause_after(conflict))
         member.close()
         if view.saves and (newest := view.saves[-1]) != save and save.began_after(newest):
@@ -453,8 +452,11 @@ class Saves:
                            "highest_step": _highest_step(view.saves, view.highest_step)},
                           default=dataclasses.asdict)
 
+        # No version compares with a lost record, but only one of several puts takes its place.
+        if_version = None if view.is_record_lost else view.version
+
         def put(count: int, seconds: float, durable: bool = self.durable) -> None:
-            self.store.put(self.record_key(), text, scope="", if_version=view.version,
+            self.store.put(self.record_key(), text, scope="", if_version=if_version,
                            replicas=count, durable=durable, timeout=seconds)
 
         # The record should outlive its node: on a second node, or else in storage.

@@ -17,7 +17,7 @@ from torch.distributed.checkpoint.planner import LoadItemType
 
 from objd import _reports, _tensors
 from objd._device import _devices
-from objd._errors import Error, NotFoundError, TimedOutError
+from objd._errors import Error, LostError, NotFoundError, TimedOutError
 from objd._reads import _allocations
 from objd._store import Store
 
@@ -145,7 +145,7 @@ class ShardReads:
     def _copy(self, key: str, parts: list[tuple[_Part, Any]], planner: Any, in_place: bool) -> None:
         """Copies straight from an object in this node's memory, and stages the others."""
         local = None
-        with contextlib.suppress(NotFoundError, TimedOutError):
+        with contextlib.suppress(LostError, NotFoundError, TimedOutError):
             local = self._store._pin(key, 0, False).private(sys.maxsize, is_source=True)
         for part, target in parts:
             count = (part.size or 0) // part.dtype.itemsize

@@ -178,7 +178,7 @@ class TensorReads:
                                              if_exists=True)
                 return
             except NotFoundError:
-                pass  # it was evicted, or its first reader has failed
+                pass  # it was evicted
             except Error:
                 self._to_share.clear()
         self._read_range(target, span)

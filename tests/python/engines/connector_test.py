@@ -90,7 +90,7 @@ class Engine:
     def pages(self, rank=""):
         """Waits for the running saves."""
         self.llm.collective_rpc(lambda worker: len([each.result() for each in worker.writes]))
-        return {each.name for each in self.store.list(f"kv/vllm:{rank}")}
+        return {each.name for each in self.store.list(f"kv/vllm:{rank}", cluster=False)}
 
     def stored(self, tokens):
         """Leaves the pages of a prompt in objd alone."""

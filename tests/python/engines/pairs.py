@@ -36,7 +36,7 @@ def shell(commands, **variables):
 
 class Node(support.Daemon):
     def pages(self):
-        return {entry.name for entry in self.store.list(prefix="kv/vllm", cluster=True)}
+        return {entry.name for entry in self.store.list(prefix="kv/vllm")}
 
     def fill(self, mib=64, size=support.MIB):
         """Writes pages of another engine, by default more than the node has room for."""
@@ -113,7 +113,7 @@ class Engine(Server):
     def finish_saves(self):
         self.call("POST", "/pause?mode=wait&clear_cache=false")
         self.call("POST", "/resume")
-        own = {entry.name for entry in self.node.store.list(prefix="kv/vllm")}
+        own = {entry.name for entry in self.node.store.list(prefix="kv/vllm", cluster=False)}
         support.wait_until(lambda: own <= self.node.pages())
 
     def forget(self):
@@ -171,7 +171,7 @@ def assert_new_weights_use_no_old_page(engines, trainer, model):
 
 def fill_twice(node, use_prefix):
     """A larger object than the pages would also evict the neighbours of the coldest one."""
-    size = max(entry.size for entry in node.store.list(prefix="kv/vllm"))
+    size = max(entry.size for entry in node.store.list(prefix="kv/vllm", cluster=False))
     for _ in range(8):
         node.fill(8, size)
         use_prefix()

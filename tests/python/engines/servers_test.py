@@ -87,7 +87,7 @@ class Faults(Sharing):
             for node in one.node, two.node:
                 full.callback(node.store.delete_prefix, "full/")
                 for size in 1 << 20, 1 << 14:
-                    while node.store.put_many({f"full/{next(pairs.seeds)}": bytes(size)}, keep=True,
+                    while node.store.put_many({f"full/{next(pairs.seeds)}": bytes(size)},
                                               timeout=0, return_exceptions=True) == [None]:
                         pass
             prompt = new_prompt()

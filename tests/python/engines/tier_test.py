@@ -32,8 +32,8 @@ def saved(nodes):
         tier.drain()
         assert tracemalloc.get_traced_memory()[1] < MIB, "a save has staged its pages"
         tracemalloc.stop()
-    support.wait_until(lambda: len(list(nodes[1].list("kv/", cluster=True))) == 3)
-    return sorted(entry.name for entry in nodes[0].list("kv/"))
+    assert len(nodes[1].list("kv/")) == 3
+    return sorted(entry.name for entry in nodes[0].list("kv/", cluster=False))
 
 
 def numbers_in(rows):
@@ -54,7 +54,7 @@ def test_remote_pages_arrive_in_the_memory_of_the_workers(nodes, saved, files, m
         assert numbers_in(tier.load(KEYS)) == [1, 2, 3]
         if support.TRANSPORT == "verbs":
             assert buffers(nodes[1])["rdma_direct_bytes"] == 3 * PAGE
-    assert not list(nodes[1].list("kv/"))
+    assert not list(nodes[1].list("kv/", cluster=False))
 
 
 def test_a_page_that_goes_after_its_lookup_ends_the_prefix(nodes, saved):

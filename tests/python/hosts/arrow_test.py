@@ -37,7 +37,7 @@ COLUMNS = {
 def round_trip():
     def run(value):
         key = objd.Id.random()
-        store.put(key, value, keep=False)
+        store.put(key, value, cache=True)
         return store.get(key), store.get_buffer(key)
 
     with support.start("64M") as store:

@@ -44,7 +44,7 @@ def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(node):
     assert (loaded(node), loaded(node, back=1)) == (3, 2)
     assert_only_checkpoints_stay(node, 2)
     CheckpointWriter(node, "run").delete()
-    assert node.list("run/", cluster=True) == [] and not CheckpointReader(node, "run").exists()
+    assert node.list("run/") == [] and not CheckpointReader(node, "run").exists()
 
 
 def test_a_load_checks_all_shards_once_and_contacts_only_the_nodes_that_it_reads():
@@ -67,7 +67,7 @@ def test_a_load_checks_all_shards_once_and_contacts_only_the_nodes_that_it_reads
         time.sleep(1)
         assert state["w5"] == 5 and sockets(stores[5]) - before <= 12
 
-        stores[9].delete(next(entry.name for entry in stores[9].list("run/shards/")))
+        stores[9].delete(next(entry.name for entry in stores[9].list("run/shards/", cluster=False)))
         CheckpointReader(stores[5], "run").read_metadata()
         with pytest.raises(dcp.CheckpointException, match="no older one is whole"):
             dcp.load(state, storage_reader=CheckpointReader(stores[5], "run"), no_dist=True)
@@ -393,7 +393,7 @@ def test_the_checkpoints_of_later_releases_load(nodes, file):
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_shards_of_release_0_2_without_their_commit_are_a_lost_checkpoint(node, is_deleted):
     released.load(node)
-    node.delete(node.list("run/commits/")[-1].name)
+    node.delete(node.list("run/commits/", cluster=False)[-1].name)
     with pytest.raises(objd.LostError, match="back=1"):
         CheckpointReader(node, "run").exists()
     assert_is_released(node, 1, back=1)
@@ -528,7 +528,7 @@ def test_a_small_part_and_a_full_node_need_no_copy():
             target = {name: torch.zeros(state[name].shape[::-1]).t() for name in names}
             dcp.load(target, storage_reader=CheckpointReader(reader, "run"))
             assert all(torch.equal(target[name], state[name]) for name in names)
-            assert not reader.list("run/shards/")
+            assert not reader.list("run/shards/", cluster=False)
             if names == ["small"]:
                 reader.put("filling", bytes(30 * MIB))
 
@@ -570,7 +570,7 @@ def test_exports_open_in_pytorch_and_safetensors(nodes, tmp_path, monkeypatch):
     reader.export_safetensors(tmp_path / "model", "model.")
     assert repr(sorted(safetensors.torch.load_file(tmp_path / "model").items())) \
         == repr(sorted(make(1)["model"].items()))
-    nodes[0].delete(nodes[1].list("run/shards/")[0].name)
+    nodes[0].delete(nodes[1].list("run/shards/", cluster=False)[0].name)
     with pytest.raises(objd.LostError):
         reader.export_safetensors(tmp_path / "lost")
     assert sorted(os.listdir(tmp_path)) == ["folder", "model"]

@@ -185,7 +185,7 @@ def test_a_batch_reports_each_object(store, call):
 @pytest.mark.parametrize("shape", [(5, 7), LARGE])
 def test_ranges_upload_only_what_was_read(store, nodes, call, shape):
     data = raw(torch.rand(shape))
-    store.put("data", data, visible=True)
+    store.put("data", data)
     whole, tail, missing, host = zeros(*shape), zeros(*shape).t(), zeros(4), bytearray(3)
     with bus(up=2 * len(data) - 13):
         results = call(nodes[1], "read_ranges_into", [
@@ -264,7 +264,7 @@ def mixed_value(large, note=""):
 @pytest.mark.parametrize("note_bytes", [0, 5000])  # a long pickle is in the data
 def test_a_value_larger_than_the_node_is_not_copied_to_the_host(store, nodes, call, note_bytes):
     value, target, check = mixed_value(large := torch.rand(LARGE).t(), "n" * note_bytes)
-    store.put_many({"value": value, "bytes": raw(large)}, visible=True)
+    store.put_many({"value": value, "bytes": raw(large)})
     with no_copy_of(large), bus(up=large.nbytes + 3 + 24):
         call(nodes[2], "get_into", "value", target)
     check()
@@ -305,7 +305,7 @@ def test_a_value_larger_than_the_node_arrives_whole_or_not_at_all(store, nodes, 
 def test_reads_end_if_the_daemon_freezes_during_them(store, nodes):
     """They run side by side, since each waits 10 s for the daemon."""
     values, node, keys = torch.rand(3, 9 * MIB // 4), nodes[1], list("abc")
-    store.put_buffers({f"kv/m/{key}": [row] for key, row in zip(keys, values)}, visible=True)
+    store.put_buffers({f"kv/m/{key}": [row] for key, row in zip(keys, values)})
     targets, host, pid = zeros(3, *values.shape), bytearray(4), support.status(node)["pid"]
     ranges = [[*((f"kv/m/{key}", 0, row) for key, row in zip(keys, each)), ("kv/m/c", 0, host)]
               for each in targets]

@@ -79,7 +79,7 @@ def test_any_write_and_any_read_agree_with_bytes(node, size):
     fs.rm("f")
     assert fs.cat("g") == data + b"more"
     fs.rm_file("g")
-    assert node.list(cluster=True) == []
+    assert node.list() == []
 
 
 def test_an_overwrite_leaves_no_gap_and_no_parts(nodes):
@@ -242,13 +242,13 @@ def assert_only_files_have_parts(fs, store):
     def is_swept():
         fs.pipe_file("next", bytes(2 * PART))
         fs.rm_file("next")
-        return not store.list(".objd", cluster=True)
+        return not store.list(".objd")
 
     wait_until(is_swept)
     for name, data in found.items():
         assert fs.cat(name + ".moved") == data
         fs.rm_file(name + ".moved")
-    wait_until(lambda: store.list(cluster=True) == [])
+    wait_until(lambda: store.list() == [])
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -392,7 +392,7 @@ def test_a_single_call_takes_options(nodes, write):
     fs = FileSystem(nodes[0])
     fs.pipe("old", b"x")
     WRITES[write](fs, __file__, replicas=2)
-    assert {each.replicas for each in nodes[0].list("new", cluster=True)} == {2}
+    assert {each.replicas for each in nodes[0].list("new")} == {2}
     fs.pipe("later", b"x")
     assert nodes[0].describe("later").replicas == 1
 
@@ -501,7 +501,7 @@ def test_directories_and_errors(node):
     fs = files_of(node)
     fs.mkdir("a/empty")
     fs.pipe({"a/b/c": b"", "a/d": bytes(2 * PART)})
-    node.put("a/plain", b"of put()", visible=True)
+    node.put("a/plain", b"of put()")
     assert fs.cat("a/plain") == b"of put()" and fs.ls("a/empty") == []
     for path in ("", "a", "a/b", "a/d", "a/empty", "a/missing"):
         for withdirs in (False, True):
@@ -517,7 +517,7 @@ def test_directories_and_errors(node):
     with pytest.raises(ValueError, match="root"):
         fs.rm("objd://", recursive=True)
     fs.rm("a", recursive=True, maxdepth=1)
-    assert [entry.name for entry in node.list(cluster=True)] == ["a/", "a/b/c"]
+    assert [entry.name for entry in node.list()] == ["a/", "a/b/c"]
 
 
 def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
@@ -533,7 +533,7 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
         patient.pipe("both/near", b"1")
         files_of(second).pipe({"both/far": b"2", "far/large": bytes(3 * PART)})
         with support.stopped(second):
-            wait_until(lambda: not first.list("far/", cluster=True))
+            wait_until(lambda: not any(each.copies for each in first.list("far/")))
             for call, *arguments in [
                     (fs.find, "both"), (fs.ls, "both"), (fs.glob, "both/*"), (fs.du, "both"),
                     (list, fs.walk("both")), (fs.get, "both", str(tmp_path), True),
@@ -555,7 +555,7 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
 
 def test_slashes_collapse_unless_a_name_was_stored_with_them(node):
     fs = files_of(node)
-    node.put("out//old.csv", b"0", visible=True)
+    node.put("out//old.csv", b"0")
     fs.pipe_file("out//new.csv", b"1")
     with fs.open("out///sub//file", "wb") as file:
         file.write(b"2")
@@ -595,10 +595,12 @@ def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path)
         files_of(second).pipe({"d/far": b"2", "d/gone": b"3", "d/sub/large": bytes(3 * PART),
                                "d/sub/small": b"4"})
         with support.stopped(second):
-            wait_until(lambda: not first.list("d/far", cluster=True))
+            wait_until(lambda: not first.list("d/far")[0].copies)
             assert fs.find("d") == ["d/far", "d/gone", "d/near", "d/sub/large", "d/sub/small"]
             assert fs.ls("d", detail=False) == ["d/far", "d/gone", "d/near", "d/sub"]
-            assert fs.isdir("d/sub") and not fs.exists("d/far")
+            assert fs.isdir("d/sub") and fs.exists("d/far") and fs.info("d/far")["lost"]
+            with pytest.raises(objd.LostError), fs.open("d/far", "ab") as file:
+                file.write(b"more")
             for call, *arguments in [(fs.get, "d", str(tmp_path), True), (fs.cat, "d/sub/l*"),
                                      (fs.copy, "d", "e", True)]:
                 with pytest.raises(objd.LostError):

@@ -29,7 +29,7 @@ def files_of(store):
 
 
 def names(store):
-    return [entry.name for entry in store.list(cluster=True)]
+    return [entry.name for entry in store.list()]
 
 
 def refusal(store, *arguments):
@@ -70,7 +70,8 @@ def test_a_folder_comes_back_with_its_figures(node, tree):
 def test_each_file_has_the_options(nodes):
     objctl(nodes[0], "put", write("m", MODEL), "--replicas", "2", "--scope", "job", "--ttl", "900",
            "--exclusive", "--metadata", "about")
-    assert {(each.scope, each.replicas) for each in nodes[1].list("m/")} == {("job", 2)}
+    assert {(each.scope, each.replicas) for each in nodes[1].list("m/", cluster=False)} \
+        == {("job", 2)}
     assert objctl(nodes[1], "get", "name:m/empty", "--metadata") == b"about"
     assert "--name" in refusal(nodes[0], "put", "m", "--id", "0" * 32)
     assert "no version" in refusal(nodes[0], "put", "m", "--if-version", "1")

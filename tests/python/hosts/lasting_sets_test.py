@@ -40,7 +40,7 @@ def test_a_repaired_data_set_is_still_read_without_copies():
             assert len(Dataset(read_only, "set", source)) == 100
         Dataset(holder, "set", source)
         assert [each[-1] for each in Dataset(small, "set").__getitems__([7, 8])] == [7, 8]
-        assert small.list("set/samples/") == []
+        assert small.list("set/samples/", cluster=False) == []
 
 
 def test_a_data_set_lasts_until_the_last_job_that_has_used_it_ends(monkeypatch):
@@ -63,7 +63,7 @@ def test_a_data_set_lasts_until_the_last_job_that_has_used_it_ends(monkeypatch):
         time.sleep(4)
         in_process_of(second, two, None)
         second.close()
-        wait_until(lambda: [each.name for each in one.list(cluster=True)] == ["joined"])
+        wait_until(lambda: [each.name for each in one.list()] == ["joined"])
 
 
 def test_a_lasting_scope_owns_its_data_set(store, monkeypatch):

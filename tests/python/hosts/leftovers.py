@@ -12,5 +12,5 @@ def scopes(store):
 
 
 def parts(store):
-    return {entry.id for entry in store.list(cluster=True)
+    return {entry.id for entry in store.list()
             if entry.name is None and entry.id != objd.Id.from_name(f"{entry.scope}/trail")}

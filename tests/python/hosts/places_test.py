@@ -46,7 +46,7 @@ class Place:
             return {each.place for each in self.reader.lookup(keys)} == {self.where}
 
         # A checkpoint's record has a copy on each node.
-        keys = [entry.name for entry in self.writer.list("")
+        keys = [entry.name for entry in self.writer.list("", cluster=False)
                 if self.name in entry.name and not entry.name.endswith("/saves")]
         wait_until(is_settled)
 
@@ -108,7 +108,7 @@ def test_a_zarr_array(place, shards):
     place.settle()
     array = zarr.open_array(ZarrStore(place.reader, place.name), mode="r")
     assert array[150, 3] == TABLE[150, 3] and np.array_equal(array[:], TABLE)
-    assert place.reader is place.writer or not place.reader.list(place.name)
+    assert place.reader is place.writer or not place.reader.list(place.name, cluster=False)
 
 
 def test_pages(place):

@@ -71,8 +71,8 @@ def actors(nodes):  # noqa: F811
 @pytest.fixture
 def results(nodes):  # noqa: F811
     """Lists the objects of Ray. None may stay after a test."""
-    yield lambda: nodes[1].list("ray/", cluster=True)
-    wait_until(lambda: not nodes[1].list("ray/", cluster=True))
+    yield lambda: nodes[1].list("ray/")
+    wait_until(lambda: not nodes[1].list("ray/"))
 
 
 def get(reference):
@@ -156,7 +156,7 @@ def test_the_interface_of_later_releases_and_a_named_daemon(nodes, monkeypatch):
     assert receiver.recv_multiple_tensors("id", stored, None, None)[0].sum() == 3
     assert receiver.recv_multiple_tensors("id", stored, None, targets)[0] is targets[0]
     sender.garbage_collect("id", stored, [])
-    assert targets[0].sum() == 3 and not nodes[0].list("ray/")
+    assert targets[0].sum() == 3 and not nodes[0].list("ray/", cluster=False)
 
 
 def test_the_code_of_the_guide_runs(actors):

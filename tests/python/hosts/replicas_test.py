@@ -19,7 +19,7 @@ def copies(store):
 
 
 def replicas(store, prefix="run/"):
-    return {each.replicas for each in store.list(prefix, cluster=True)}
+    return {each.replicas for each in store.list(prefix)}
 
 
 @pytest.mark.parametrize("call", [dcp.save, save_in_thread, save_with_stager])

@@ -33,11 +33,12 @@ def test_the_tokens_depend_on_the_pages_and_not_on_where_they_are_from(nodes,  #
         right = alone.answer(prompt).tokens
         assert len(set(right)) > 8 and first.answer(prompt)[:2] == (right, 0)
         wait_until(lambda: all(far.exists(keys).result()))
-        assert second.answer(prompt)[:2] == (right, 256) and not nodes[1].list("kv/")
+        assert second.answer(prompt)[:2] == (right, 256)
+        assert not nodes[1].list("kv/", cluster=False)
         assert second.answer(other)[:2] == (alone.answer(other).tokens, 128)
 
         # The control: with a wrong page the model must say something else.
-        size = nodes[0].list("kv/test/")[0].size
+        size = nodes[0].list("kv/test/", cluster=False)[0].size
         assert near.delete(keys[1:2]).result() == near.write(keys[1:2], [bytes(size)]).result()
         wait_until(lambda: all(far.exists(keys).result()))
         spoilt = second.answer(prompt)

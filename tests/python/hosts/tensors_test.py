@@ -27,7 +27,7 @@ def shared():
 
 def round_trip(store, value):
     key = objd.Id.random()
-    store.put(key, value, keep=False)
+    store.put(key, value, cache=True)
     return store.get(key), store.describe(key).size
 
 
@@ -111,7 +111,7 @@ def test_a_tensor_without_its_memory_is_refused(shared):
 
 
 def test_a_get_copies_nothing_and_writes_stay_private(store):
-    store.put("a", {"w": torch.ones(8 * MIB, dtype=torch.bfloat16)}, keep=False)
+    store.put("a", {"w": torch.ones(8 * MIB, dtype=torch.bfloat16)}, cache=True)
     before = private_mib()
     first, second = store.get("a")["w"], store.get("a")["w"]
     assert first.max() == second.max() == 1 and private_mib() - before < 8
@@ -159,7 +159,7 @@ def test_a_tensor_that_outlives_an_abort_harms_nothing(store, size):
                                   lambda store: store.get("a", writable=True),
                                   lambda store: store.get_buffers(["a"])[0]])
 def test_a_tensor_outlives_the_release_of_its_view(store, read):
-    store.put("a", memoryview(b"\1" * MIB), keep=False)
+    store.put("a", memoryview(b"\1" * MIB), cache=True)
     with read(store) as view:
         tensor = torch.frombuffer(view, dtype=torch.uint8)
     del view

@@ -182,7 +182,7 @@ def test_a_node_keeps_no_copies_of_a_data_set_that_exceeds_it(make):
         samples.prefetch(range(200))
         assert repr(samples.__getitems__([7, -1, np.int64(7)])) == expected
         assert repr([samples[7], samples[-1], samples[7]]) == expected
-        assert small.list("set/samples/") == []
+        assert small.list("set/samples/", cluster=False) == []
         assert repr(Dataset(large, "set")[7]) == repr(make(7)) and "set/samples/7" in large
         holder["set/samples/7"] = make(8)
         assert repr(samples[7]) == repr(make(8))
@@ -238,6 +238,6 @@ def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch, tmp_pa
     os.symlink(nodes[0].socket, "one.sock")
     names, other = {}, torch.nn.Linear(8, 8)
     exec(code, names)
-    assert len(code.splitlines()) == 5 and len(nodes[1].list("run-7/")) == 3
+    assert len(code.splitlines()) == 5 and len(nodes[1].list("run-7/", cluster=False)) == 3
     dcp.load(other.state_dict(), storage_reader=CheckpointReader(nodes[1], "run-7"))
     assert torch.equal(other.weight, names["state"]["weight"])

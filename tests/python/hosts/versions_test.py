@@ -33,8 +33,7 @@ def test_the_other_versions_read_it_all(nodes, monkeypatch):
                       lambda _, save, member, __: member.scope(save.scope, lasting=True))
         dcp.save(state(2), storage_writer=CheckpointWriter(store, "run", step=2))
     store.put_many({"array": ARRAY, "state": state(3), "sparse": torch.eye(3).to_sparse(),
-                    "table": pyarrow.table(COLUMNS), "frame": pandas.DataFrame(ARRAY)},
-                   visible=True)
+                    "table": pyarrow.table(COLUMNS), "frame": pandas.DataFrame(ARRAY)})
     pandas.DataFrame(COLUMNS).to_parquet("frame.parquet", filesystem=objd.fsspec.FileSystem(store))
     zarr.create_array(objd.zarr.Store(store, "grid"), data=ARRAY, chunks=(20, 50))
     samples = Dataset(store, "samples", [(torch.ones(4) * n, ARRAY[n]) for n in range(5)])

@@ -88,16 +88,19 @@ def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
         for array in (near, by_url):
             with pytest.raises(objd.LostError):
                 array[:]
+        with pytest.raises(objd.LostError):
+            asyncio.run(Store(first, "a").exists("c/0"))
+        assert not asyncio.run(Store(first, "a", partial=True).exists("c/0"))
         near[:] = 2
         assert (by_url[:] == 2).all()
 
 
 def test_no_listing_omits_the_keys_of_a_silent_node():
     with private_nodes(dict(node_loss_timeout_s=600), {}) as (first, second):
-        second.put("a/key", b"1", visible=True)
+        second.put("a/key", b"1")
         store = Store(first, "a", timeout=0.1)
         with support.stopped(second):
-            wait_until(lambda: not first.list("a/", cluster=True))
+            wait_until(lambda: first.list("a/")[0].state == "missing")
             for call in anext(store.list()), anext(store.list_dir("")):
                 with pytest.raises(objd.UnavailableError, match="silent node"):
                     asyncio.run(asyncio.wait_for(call, None))
@@ -136,7 +139,7 @@ def test_values_that_fsspec_has_stored_in_parts(node):
     array[1000:2000] = 0
     assert len(parts(node)) == 9
     asyncio.run(store.clear())
-    assert node.list(cluster=True) == []
+    assert node.list() == []
 
 
 def test_a_value_that_looks_like_a_manifest_is_none(node):

@@ -292,7 +292,7 @@ def test_a_node_full_of_kept_objects_is_a_miss(small_nodes, start):  # noqa: F81
     rank = start(small_nodes[0], timeout=1)
     with pytest.raises(objd.Error):
         for number in range(1000):
-            rank.node.store.put(f"kept-{number}", bytes(64 << 10), keep=True, timeout=0.5)
+            rank.node.store.put(f"kept-{number}", bytes(64 << 10), timeout=0.5)
     began = time.monotonic()
     rank.save(prompt := new_prompt())
     assert time.monotonic() - began < 8 and not rank.look_up(prompt).hash_value
