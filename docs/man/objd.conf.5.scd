@@ -235,8 +235,9 @@ Lists
 	for a leader. *drop* removes the objects that no other node has. A reload applies a change; set the key back
 	afterwards. Default: withhold.
 
-	A node also withholds an object whose name another put has taken while the node was away. *objctl doctor* on that node
-	names it. Start the node alone to read that value, or delete the name, which removes both puts.
+	A node also withholds an object whose name another put has taken while the node was away, unless the leader had
+	listed it as lost: then that put has replaced it. *objctl doctor* on that node names it. Start the node alone to read
+	that value, or delete the name, which removes both puts.
 
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are

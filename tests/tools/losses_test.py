@@ -108,19 +108,27 @@ class Losses(ClusterCase):
         witness.run("put", folder, "--name", "f")
         self.assertEqual(witness.run("get", "name:f/file"), b"x")
 
-    def test_doctor_names_an_object_whose_name_was_taken_while_its_node_was_lost(self):
+    def test_doctor_names_an_object_whose_name_another_put_has_taken(self):
         self.start(2)
-        self.victim.run("put", "--name", "my model", "--durable", "-", data=b"old")
-        self.victim.kill()
-        wait_until(lambda: rows(self.witness, "ls", "--lost"))
-        self.witness.run("put", "--name", "my model", "-", data=b"new")
-        self.victim.start()
-        wait_until(lambda: self.victim.status()["cluster"]["admitted"])
-        self.assertIn("node 77 withholds 1 object, such as 'my model':",
-                      findings(self.victim)["withheld"])
-        self.assertEqual(self.victim.run("get", "name:my model"), b"new")
+        self.witness.run("put", "--name", "my model", "-", data=b"ours")
+        late = self.cluster.prepare("--node-id", "78", has_storage=True).start()
+        late.run("put", "--name", "my model", "--durable", "-", data=b"its own")
+        joining = ("--listen", "127.0.0.1:0", "--directory", self.first.cluster()["directory"])
+
+        def join():
+            late.stop()
+            late.start(*joining)
+            wait_until(lambda: late.cluster()["admitted"])
+            self.assertIn("node 78 withholds 1 object, such as 'my model':",
+                          findings(late)["withheld"])
+            self.assertEqual(late.run("get", "name:my model"), b"ours")
+
+        join()
+        late.stop()
+        self.assertEqual(late.start().run("get", "name:my model"), b"its own")
+        join()
         self.witness.run("rm", "name:my model")
-        wait_until(lambda: "withheld" not in findings(self.victim))
+        wait_until(lambda: "withheld" not in findings(late))
 
     def test_a_stalled_holders_object_is_not_called_absent(self):
         self.start(600)

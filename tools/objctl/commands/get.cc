@@ -135,8 +135,7 @@ GlobalOptions with_time_left(GlobalOptions global, std::chrono::steady_clock::ti
 
 Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options,
                                std::optional<int32_t> timeout_ms) {
-  constexpr uint32_t kIfExists = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
-  const uint32_t flags = options.if_exists ? kIfExists : 0;
+  const uint32_t flags = options.if_exists ? OBJ_RANGE_NO_WAIT : 0;
   Outcome<RangeBytes> read = read_ranges(session, options, timeout_ms.value_or(0), flags);
   if (read.has_value() || timeout_ms) return read;
   const int status = read.error().status;
@@ -146,7 +145,7 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
     return std::unexpected(Failure{OBJ_ENOTFOUND, read.error().what,
                                    "no node has it; with --timeout, objctl waits for a put"});
   }
-  return read_ranges(session, options, OBJ_FOREVER, kIfExists);
+  return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
 }
 
 Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOptions& options,

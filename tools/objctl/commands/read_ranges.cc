@@ -150,7 +150,7 @@ class BatchReader {
   // Reports the ranges that fail, and fails itself only if objd is gone.
   Outcome<void> call() {
     obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-    how.flags = waits_for_puts_ ? 0 : OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+    how.flags = waits_for_puts_ ? 0 : OBJ_RANGE_NO_WAIT;
     obj_read_ranges(session_.get(), ranges_.data(), ranges_.size(),
                     global_.timeout_ms.value_or(kRangesTimeoutMs), &how);
     bool is_first = true;

@@ -127,7 +127,7 @@ Outcome<bool> FolderReader::is_executable(const StoredFile& file) const {
   range.size_bytes = tag.size();
   range.buffer = tag.data();
   obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS | OBJ_RANGE_METADATA;
+  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_METADATA;
   how.is_cancelled = is_interrupted;
   const int status =
       obj_read_ranges(files_.client(), &range, 1, files_.timeout_ms().value_or(OBJ_FOREVER), &how);

@@ -140,7 +140,7 @@ Outcome<void> StoredFiles::read(const StoredFile& file, uint64_t offset,
                                 std::span<std::byte> buffer) const {
   const uint64_t part_bytes = file.manifest.part_bytes > 0 ? file.manifest.part_bytes : UINT64_MAX;
   obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+  how.flags = OBJ_RANGE_NO_WAIT;
   if (!file.has_parts()) how.if_versions = &file.version;
   how.is_cancelled = [](void*) { return Interruption::noted() ? 1 : 0; };
   while (!buffer.empty()) {
@@ -256,7 +256,7 @@ Outcome<void> StoredFiles::free_parts(std::span<const StoredFile> gone) const {
     if (!file.has_parts()) continue;
     scopes.insert(file.scope);
     obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-    how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS;
+    how.flags = OBJ_RANGE_NO_WAIT;
     obj_range trail = {};
     trail.id = object_named(file.scope + "/trail").id;
     has_trail =
