@@ -40,7 +40,7 @@ class Operations {
   uint64_t further_joins() { return join(20); }
 
   uint64_t replicated_puts() {
-    const AttributesRef attributes(Attributes{.retention = Retention::kKeep, .replicas = 2});
+    const AttributesRef attributes(Attributes{.replicas = 2});
     return ask_reconciler(attributes, [](const ObjectId& id) {
       return replication::Request{.id = id, .origin = kOrigin, .replicas = 2};
     });

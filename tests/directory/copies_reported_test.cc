@@ -96,51 +96,41 @@ TEST(CopiesReported, many_copies_are_counted_and_shown_in_turn) {
   for (const auto& [node, times] : shown) EXPECT_EQ(times, 16) << "node " << node;
 }
 
-// The outcome that docs/internals/directory.md promises for two puts of one id.
-TEST(TwoPuts, the_holder_of_the_put_that_is_not_shown_is_told) {
+// A lost node returns with an older put, whose name the leader has granted again.
+TEST(TwoPuts, an_older_put_is_shown_to_nobody_and_its_holder_is_told_to_give_way) {
   TestDirectory directory;
-  directory.join(1);
+  std::vector<std::pair<NodeId, PutName>> giving_way;
+  directory.state.holdings().set_on_give_way(
+      [&](NodeId holder, const PutName& put) { giving_way.emplace_back(holder, put); });
+  directory.join(1, {sealed(5, 1, 1, kLaterShape)});
   directory.join(2);
-  const ObjectShape other{.data_bytes = 4096, .metadata_bytes = 16, .origin = 78, .version = 6};
-  EXPECT_TRUE(directory.report(1, {sealed(5)}).conflicts.empty());
-  const ReportOutcome outcome = directory.report(2, {sealed(5, 1, 1, other)});
-  EXPECT_EQ(outcome.conflicts, std::vector<ObjectId>{id_of(5)});
-  EXPECT_EQ(outcome.refused, 0u);
+  directory.subscribe(9, 5);
+  directory.take_told();
+  EXPECT_EQ(directory.report(2, {sealed(5)}).refused, 0u);
+  EXPECT_EQ(giving_way, (decltype(giving_way){{2, {id_of(5), kShape.version}}}));
+  EXPECT_TRUE(directory.take_orders().empty()) << "it is not deleted";
   EXPECT_EQ(directory.holders(5), Holders{1});
-  EXPECT_EQ(directory.lookup(5).shape, kShape);
+  EXPECT_EQ(directory.lookup(5).shape, kLaterShape);
+  directory.report(1, {gone(5)});
+  EXPECT_EQ(directory.holders(5), Holders{}) << "nor does it come forward";
+  std::vector<Told> told = directory.take_told();
+  std::erase_if(told, [](const Told& each) { return each.peer != 9; });
+  EXPECT_EQ(told, Tolds{lost(9, 1, sealed(5, 1, 1, kLaterShape))});
 }
 
 TEST(TwoPuts, copies_of_each_put_are_never_mixed_in_one_answer) {
   TestDirectory directory;
-  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78, .version = 6};
   directory.join(1, {sealed(5)});
-  directory.join(2, {sealed(5, 1, 1, other)});
-  directory.join(3, {sealed(5, 1, 1, other)});
+  directory.join(2, {sealed(5, 1, 1, kLaterShape)});
+  directory.join(3, {sealed(5, 1, 1, kLaterShape)});
   directory.join(4, {sealed(5)});
-  EXPECT_EQ(directory.holders(5), (Holders{1, 4}));
-  directory.report(1, {gone(5)});
-  EXPECT_EQ(directory.holders(5), Holders{4});
-  directory.report(4, {gone(5)});
   EXPECT_EQ(directory.holders(5), (Holders{2, 3}));
-  EXPECT_EQ(directory.lookup(5).shape, other);
+  directory.report(2, {gone(5)});
+  EXPECT_EQ(directory.holders(5), Holders{3});
+  EXPECT_EQ(directory.lookup(5).shape, kLaterShape);
 }
 
-TEST(TwoPuts, subscriber_hears_of_the_second_put_only_when_it_comes_forward) {
-  TestDirectory directory;
-  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78, .version = 6};
-  directory.join(1);
-  directory.join(2);
-  directory.subscribe(9, 5);
-  directory.take_told();
-  directory.report(1, {sealed(5)});
-  directory.report(2, {sealed(5, 1, 1, other)});
-  EXPECT_EQ(directory.take_told(), Tolds{added(9, 1, sealed(5))});
-  directory.report(1, {gone(5)});
-  EXPECT_EQ(directory.take_told(),
-            (Tolds{added(9, 2, sealed(5, 1, 1, other)), lost(9, 1, sealed(5))}));
-}
-
-TEST(TwoPuts, the_lowest_version_is_shown_in_any_order_of_reports_and_removals) {
+TEST(TwoPuts, the_highest_version_is_shown_in_any_order_of_reports) {
   const auto put = [](PeerId node) {
     return sealed(5, 1, 1, {.data_bytes = 1, .origin = 90 - node, .version = node});
   };
@@ -148,31 +138,8 @@ TEST(TwoPuts, the_lowest_version_is_shown_in_any_order_of_reports_and_removals) 
   do {
     TestDirectory directory;
     for (const PeerId node : order) directory.join(node, {put(node)});
-    EXPECT_EQ(directory.holders(5), Holders{1});
-    directory.report(1, {gone(5)});
-    EXPECT_EQ(directory.holders(5), Holders{2});
+    EXPECT_EQ(directory.holders(5), Holders{3});
   } while (std::ranges::next_permutation(order).found);
-}
-
-TEST(TwoPuts, subscriber_hears_of_a_lower_put_before_the_other_one_goes) {
-  TestDirectory directory;
-  const ObjectShape lower{.data_bytes = 100, .origin = 100, .version = 1};
-  directory.join(1, {sealed(5, 1, 1, kLaterShape)});
-  directory.join(2);
-  directory.subscribe(9, 5);
-  directory.take_told();
-  EXPECT_TRUE(directory.report(2, {sealed(5, 1, 1, lower)}).conflicts.empty());
-  EXPECT_EQ(directory.take_told(),
-            (Tolds{added(9, 2, sealed(5, 1, 1, lower)), lost(9, 1, sealed(5, 1, 1, kLaterShape))}));
-}
-
-TEST(TwoPuts, the_last_exclusive_put_outranks_those_that_return) {
-  const AttributesRef exclusive({.is_exclusive = true});
-  TestDirectory directory;
-  directory.join(1, {sealed(5, 1, 1, {.origin = 1, .version = 30, .attributes = exclusive})});
-  directory.join(2, {sealed(5, 1, 1, {.origin = 2, .version = 20, .attributes = exclusive})});
-  directory.join(3, {sealed(5, 1, 1, {.origin = 3, .version = 10})});
-  EXPECT_EQ(directory.holders(5), Holders{1});
 }
 
 TEST(TwoPuts, sizes_that_disagree_within_one_put_are_refused) {

@@ -52,11 +52,9 @@ class Session {
   }
   void lose() { client.on_peer_down(peer(), {ErrorCode::kDisconnected, 0, "test"}); }
 
-  void acknowledge(uint64_t sequence, uint32_t refused = 0,
-                   const std::vector<ObjectId>& conflicts = {}) {
+  void acknowledge(uint64_t sequence, uint32_t refused = 0) {
     writer.begin(Type::kReported, sequence);
     writer.add_body(wire::ReportedBody{refused, 0});
-    for (const ObjectId& id : conflicts) writer.add(id);
     say(writer.finish());
   }
   void answer(uint64_t cookie, const std::vector<Answer>& answers) {
@@ -306,14 +304,13 @@ TEST(DirectoryClient, too_many_waiting_reports_become_an_inventory) {
   EXPECT_EQ(session.reports(4), session.owner.held);
 }
 
-TEST(DirectoryClient, conflicts_and_refusals_reach_the_owner) {
+TEST(DirectoryClient, refusals_are_counted) {
   Session session;
   session.settle();
   report(session.client, sealed(1));
   session.step_ms(1);
   session.reports(3);
-  session.acknowledge(3, 2, {id_of(1)});
-  EXPECT_EQ(session.owner.conflicts, std::vector{id_of(1)});
+  session.acknowledge(3, 2);
   EXPECT_EQ(session.client.reports_refused(), 2u);
 }
 

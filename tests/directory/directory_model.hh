@@ -21,7 +21,7 @@ class DirectoryModel {
     NodeRef node;
     ObjectShape shape;
     Copy copy;
-    bool freeing = false;
+    bool freeing = false;  // it is deleted, or has given way to a newer put
   };
 
   void hold(const NodeRef& node, const CopyReport& report) {
@@ -38,7 +38,10 @@ class DirectoryModel {
       erase(object, own);
     }
     // On its way when its put was freed.
-    const bool freeing = report.shape.version <= deleted_[report.id];
+    const bool is_deleted = report.shape.version <= deleted_[report.id];
+    const bool freeing = is_deleted || std::ranges::any_of(object.copies, [&](const Entry& other) {
+                           return !other.freeing && other.shape.version > report.shape.version;
+                         });
     object.copies.push_back({node, report.shape, report.copy, freeing});
     choose(object);
   }
@@ -99,12 +102,12 @@ class DirectoryModel {
     object.copies.erase(position);
     choose(object);
   }
-  // The put with the lowest version.
+  // The put with the highest version.
   static void choose(Object& object) {
-    const auto lowest = std::ranges::min_element(object.copies, {}, [](const Entry& entry) {
-      return std::pair(entry.freeing, entry.shape.version);
+    const auto highest = std::ranges::max_element(object.copies, {}, [](const Entry& entry) {
+      return std::pair(!entry.freeing, entry.shape.version);
     });
-    if (lowest != object.copies.end()) object.origin = lowest->shape.origin;
+    if (highest != object.copies.end()) object.origin = highest->shape.origin;
   }
 
   std::map<ObjectId, Object> objects_;

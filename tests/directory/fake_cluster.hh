@@ -124,7 +124,6 @@ class FakeNode : public DirectoryClientOwner, public LocationListener {
     report.copy.role = CopyRole::kPrimary;
     set(report);
   }
-  void on_conflict(const ObjectId&) override {}
 
   NodeRef ref;
   std::map<ObjectId, CopyReport> held;

@@ -70,6 +70,8 @@ class FakeNetwork {
   uint32_t cuts_per_1000 = 0;
   // Messages that arrive on a connection in one step: 0 up to this.
   uint32_t burst_max = 4;
+  // Each message arrives in the step after its sending, so steps count the hops of an exchange.
+  bool is_lockstep = false;
   // The heartbeat timeout: a side gives up a peer that is frozen or behind a dropping link for so
   // many of its own steps, and a dial after three times as many. 0: never.
   uint32_t silent_steps_max = 0;
@@ -118,6 +120,9 @@ class FakeNetwork {
   void step() {
     // Handlers may dial meanwhile: those connections take part from the next step on.
     const size_t count = connections_.size();
+    for (size_t i = 0; is_lockstep && i < count; i++) {
+      for (Side& side : connections_[i]->sides) side.due = side.inbox.size();
+    }
     for (size_t i = 0; i < count; i++) {
       Connection& connection = *connections_[i];
       if (random_() % 1000 < cuts_per_1000) cut(connection);
@@ -149,6 +154,7 @@ class FakeNetwork {
     bool down_told = false;
     bool is_deaf = false;  // the link drops what the other side sends
     uint32_t silent_steps = 0;
+    size_t due = 0;  // with is_lockstep: the messages that arrive in this step
     ErrorCode why = ErrorCode::kDisconnected;
     std::deque<std::vector<std::byte>> inbox;
   };
@@ -262,7 +268,8 @@ class FakeNetwork {
       handler.on_peer_up(side.id, at == 0);
       return;
     }
-    for (uint64_t burst = random_() % (burst_max + 1); burst > 0 && side.up_told; burst--) {
+    for (uint64_t burst = is_lockstep ? side.due : random_() % (burst_max + 1);
+         burst > 0 && side.up_told; burst--) {
       if (side.inbox.empty() || side.is_deaf || side.down_told || side.owner == nullptr) break;
       const std::vector<std::byte> message = std::move(side.inbox.front());
       side.inbox.pop_front();

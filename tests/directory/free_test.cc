@@ -42,23 +42,14 @@ TEST(Free, hides_the_object_at_once_and_ends_it_when_the_holders_say_so) {
 
 // The changes may travel in different messages, and a get must not end between them.
 TEST(Free, subscribers_hear_of_the_next_put_before_the_end_of_the_shown_one) {
-  ObjectShape later = kShape;
-  later.origin++;
-  later.version++;
-  const CopyReport next = sealed(5, 2, 2, later);
-  enum class Way : uint8_t { kFreed, kWithdrawn, kExchanged };
-  for (const Way way : {Way::kFreed, Way::kWithdrawn, Way::kExchanged}) {
+  const CopyReport next = sealed(5, 2, 2, kLaterShape);
+  for (const NodeId heir : {1U, 2U}) {
     TestDirectory directory;
     directory.join(1, {sealed(5)});
-    const NodeId heir = way == Way::kExchanged ? 1 : 2;
-    if (heir == 2) directory.join(2, {next});
+    directory.join(2);
     directory.subscribe(9, 5);
     directory.take_told();
-    if (way == Way::kFreed) {
-      directory.state.delete_up_to(Tombstone::of_put(id_of(5), kShape.version));
-    } else {
-      directory.report(1, {way == Way::kWithdrawn ? gone(5) : next});
-    }
+    directory.report(heir, {next});
     EXPECT_EQ(directory.take_told(), (Tolds{added(9, heir, next), lost(9, 1, sealed(5))}));
   }
 }
@@ -107,7 +98,7 @@ TEST(Free, id_can_be_put_again_while_old_copies_are_still_there) {
   directory.join(2, {sealed(5)});
   directory.join(3);
   directory.free(5);
-  EXPECT_TRUE(directory.report(3, {sealed(5, 1, 1, kLaterShape)}).conflicts.empty());
+  directory.report(3, {sealed(5, 1, 1, kLaterShape)});
   EXPECT_EQ(directory.holders(5), Holders{3});
   EXPECT_EQ(directory.lookup(5).shape, kLaterShape);
   // One of the old holders deletes, another replaces its copy.
@@ -161,7 +152,7 @@ TEST(Free, reaches_a_copy_that_was_moved_before_the_order_came) {
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
 }
 
-TEST(Free, spares_a_later_put_which_then_comes_forward) {
+TEST(Free, spares_a_later_put) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});
   directory.join(2, {sealed(5, 2, 20, kLaterShape)});
@@ -170,8 +161,7 @@ TEST(Free, spares_a_later_put_which_then_comes_forward) {
   EXPECT_EQ(directory.free(5), 1U);
   const Ordered to_subscriber{9, {Tombstone::of_put(id_of(5), kShape.version)}};
   EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), to_subscriber})) << "9 may be pulling it";
-  EXPECT_EQ(directory.take_told(),
-            (Tolds{added(9, 2, sealed(5, 2, 20, kLaterShape)), lost(9, 1, sealed(5))}));
+  EXPECT_TRUE(directory.take_told().empty());
   EXPECT_EQ(directory.holders(5), Holders{2});
 }
 

@@ -228,20 +228,6 @@ TEST_F(ReconcilerTest, a_target_that_refuses_or_dies_is_replaced) {
   EXPECT_EQ(answers_[0].node, 4u);
 }
 
-TEST_F(ReconcilerTest, a_put_may_drop_plain_objects_but_a_drain_may_not) {
-  join(1, {.domain = "", .is_draining = true});
-  join(2, {.domain = "", .capacity_bytes = 1000, .droppable_bytes = 1000});
-  join(3, {.domain = "", .capacity_bytes = 1000, .droppable_bytes = 1000});
-  add(1, 1, {1});
-  ask(1, 1, Purpose::kDrain);
-  run_ms(1600);
-  ASSERT_EQ(answers_.size(), 1u);
-  EXPECT_EQ(answers_[0].code, AnswerCode::kNoRoom);
-  add(2, 2, {2});
-  ask(2, 2);
-  EXPECT_TRUE(orders_.at({id_of(2), 3}).may_drop);
-}
-
 TEST_F(ReconcilerTest, repairs_only_when_the_holder_is_lost_and_the_directory_settled) {
   join_all(3);
   add(1, 2, {1, 2});
@@ -356,7 +342,7 @@ TEST_F(ReconcilerTest, tells_no_zero_while_replicas_may_be_missing) {
 }
 
 TEST(ReplicationMessages, are_read_as_written_and_a_long_domain_is_refused) {
-  NodeState state{"rack 7", true, 1, 2, 3, 4, 5, true};
+  NodeState state{"rack 7", true, 1, 2, 3, 4, true};
   const auto decoded = decode_batch<ToDirectory>(encode_message(ToDirectory(state)).bytes());
   ASSERT_TRUE(decoded && decoded->size() == 1);
   EXPECT_EQ(std::get<NodeState>(decoded->front()), state);

@@ -24,7 +24,6 @@ class RecordingOwner : public DirectoryClientOwner, public LocationListener {
     locations.emplace_back(id, known);
   }
   void on_promote_order(const PromoteOrder& order) override { promotions.push_back(order); }
-  void on_conflict(const ObjectId& id) override { conflicts.push_back(id); }
 
   // Callbacks that record their answer under `tag`.
   OnAnswer<Located> on_located(uint64_t tag) {
@@ -44,7 +43,6 @@ class RecordingOwner : public DirectoryClientOwner, public LocationListener {
   std::vector<std::pair<uint64_t, Result<NodeAnswer>>> nodes;
   std::vector<std::pair<uint64_t, Result<std::vector<NodeAnswer>>>> pages;
   std::vector<PromoteOrder> promotions;
-  std::vector<ObjectId> conflicts;
 };
 
 }  // namespace obj::directory

@@ -60,7 +60,6 @@ struct Encoder {
   Encoded operator()(const Reported& m) {
     writer.begin(Type::kReported, m.sequence);
     writer.add_body(ReportedBody{m.refused, 0});
-    for (size_t i = 0; i < m.conflicts.size(); i++) writer.add(m.conflicts[i]);
     return writer.finish();
   }
   Encoded operator()(const Located& m) {
@@ -188,7 +187,6 @@ inline std::vector<Bytes> sample_messages() {
                                   .epoch = {7, 8}}));
   writer.begin(Type::kReported, 17);
   writer.add_body(ReportedBody{3, 0});
-  writer.add(ids[0]);
   keep(writer.finish());
   for (const Type type : {Type::kLocated, Type::kBriefLocated}) {
     writer.begin(type, 20);

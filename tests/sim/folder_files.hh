@@ -56,11 +56,12 @@ class FolderFiles {
     bool is_excused = false;
   };
 
+  // It may fail, and then no leader ever knows the file.
   void put(WholeNode& node) {
     if (files_.size() == kFilesMax || node.parts().is_draining()) return;
     const std::string name = "folder/" + std::to_string(files_.size());
-    if (node.put(object_id_from_name(name), {}, {.retention = Retention::kKeep, .name = name}))
-      files_.push_back({name});
+    node.begin_put(object_id_from_name(name), {}, {.name = name}, 0);
+    files_.push_back({name});
   }
 
   void note_known() {

@@ -15,10 +15,13 @@ namespace obj::sim {
 inline void come_and_go(WholeCluster& cluster, uint32_t first, uint32_t count) {
   constexpr uint32_t kFirstId = 1'000'000;
   for (uint32_t number = first; number < first + count; number++) {
-    WholeNode& node =
-        cluster.start_node(number, {.arena_bytes = 4096, .slots = 16, .hints_max = 0});
-    EXPECT_TRUE(node.put(whole_id(kFirstId + number), whole_content(number, 8),
-                         {.retention = Retention::kCache}));
+    cluster.start_node(number, {.arena_bytes = 4096, .slots = 16, .hints_max = 0})
+        .begin_put(whole_id(kFirstId + number), whole_content(number, 8),
+                   {.retention = Retention::kCache});
+  }
+  for (uint32_t number = first; number < first + count; number++) {
+    EXPECT_TRUE(
+        cluster.run_until([&] { return cluster.node(number).holds(whole_id(kFirstId + number)); }));
   }
   EXPECT_TRUE(cluster.settle());
   for (uint32_t number = first; number < first + count; number++) {

@@ -25,7 +25,6 @@ inline constexpr uint32_t kNodesMax = 4;
 inline constexpr uint64_t kMs = 1'000'000;
 inline const Attributes kKept{.retention = Retention::kKeep};
 inline const Attributes kCache{.retention = Retention::kCache};
-inline const Attributes kPlain{};
 
 inline WholeNodeOptions pooled(uint32_t objects = kRoom, PoolMode mode = PoolMode::kOn) {
   return {.arena_bytes = objects * kBytes, .slots = 1024, .pool = mode};

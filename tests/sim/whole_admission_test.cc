@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "tests/seed.hh"
-#include "node/delete/object_deleter.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_admission_test {
@@ -535,49 +534,6 @@ TEST_F(Calls, no_pull_makes_a_put_fail_after_a_delete_has_returned) {
     expect_all_to_finish({waiting}, 10);
     ASSERT_EQ(ask(1, op::Delete{whole_id(id)}), Outcome::kOk);
   }
-}
-
-TEST_F(Calls, a_put_takes_the_id_from_a_pull_whose_source_does_not_answer) {
-  start(2);
-  put(2, 1, 10 * kPage);
-  ASSERT_TRUE(cluster.settle());
-  node(2).freeze(true);
-  MultiGet waiting = get({1});
-  ASSERT_TRUE(cluster.run_until([&] { return node().store.ledger().unsealed.objects == 1; }, 50));
-  put(1, 1, kKiB);
-  expect_all_to_finish({waiting}, 10);
-  node(2).freeze(false);
-  EXPECT_TRUE(cluster.run_until([&] { return node().store.ledger().unsealed.objects == 0; }));
-}
-
-// The call has found all its objects on its node, and waits for a slow disk.
-TEST(MultiGet, does_not_call_an_id_absent_whose_local_put_has_lost_a_race) {
-  FakeTierDisk disk;
-  WholeCluster cluster;
-  WholeNode& winner = cluster.start_node(2);
-  ASSERT_TRUE(cluster.start_node(1, {.disk = &disk}).put(whole_id(2), whole_content(2, 10)));
-  ASSERT_TRUE(cluster.settle());
-  ASSERT_TRUE(winner.put(whole_id(1), whole_content(1, 100)));
-  cluster.node(1).ask(op::Spill{whole_id(2)});
-  cluster.run_ms(200);
-  WholeNode& node = cluster.start_node(1, {.disk = &disk});  // it has only the record
-  ASSERT_TRUE(cluster.settle());
-  ASSERT_TRUE(node.put(whole_id(1), whole_content(1, 10)));
-  cluster.run_ms(200);
-
-  node.disk_completions_max = 0;
-  const GetHints hints{.if_exists = true};
-  const uint32_t tag = node.ask(
-      op::Get{.id = whole_id(1), .timeout_ms = 5'000, .pin_cell = 0, .more = true, .hints = hints});
-  node.ask(op::Get{.id = whole_id(2), .timeout_ms = 5'000, .pin_cell = 1, .hints = hints});
-  cluster.run_ms(10);
-  ASSERT_EQ(node.answer(tag), nullptr);
-  const Version loser = node.parts().puts.current(whole_id(1)).value().version;
-  node.parts().deleter->delete_up_to(directory::Tombstone::of_put(whole_id(1), loser));
-  node.disk_completions_max = SIZE_MAX;
-  ASSERT_TRUE(cluster.run_until([&] { return node.answer(tag) != nullptr; }));
-  EXPECT_EQ(node.answer(tag)->completion.outcome, session::Outcome::kOk);
-  EXPECT_EQ(node.answer(tag)->completion.data_bytes, 100U);
 }
 
 }  // namespace

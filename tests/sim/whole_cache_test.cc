@@ -72,8 +72,7 @@ TEST_F(WholeCache, never_blocks_a_put_and_costs_no_other_object) {
   std::mt19937_64 random(test_seed());
   std::map<uint32_t, Retention> objects;
   for (uint32_t id = 0; id < 200; id++) {
-    const Retention other = random() % 2 == 0 ? Retention::kKeep : Retention::kDefault;
-    objects[id] = id % 10 == 0 ? other : Retention::kCache;
+    objects[id] = id % 10 == 0 ? Retention::kKeep : Retention::kCache;
     put(id, objects[id]);
     const auto old = static_cast<uint32_t>(random() % (id + 1));
     if (id % 4 == 0 && !is_readable(old)) {
@@ -93,14 +92,14 @@ TEST_F(WholeCache, never_blocks_a_put_and_costs_no_other_object) {
 TEST_F(WholeCache, yields_after_a_restart_too) {
   for (uint32_t id = 0; id < 60; id++) put(id, Retention::kCache);
   start();
-  for (uint32_t id = 100; id < 130; id++) put(id, Retention::kDefault);
+  for (uint32_t id = 100; id < 130; id++) put(id, Retention::kKeep);
   for (uint32_t id = 100; id < 130; id++) EXPECT_TRUE(is_readable(id)) << id;
   EXPECT_GT(node().storage->evicted().objects, 0U);
 }
 
 TEST_F(WholeCache, leaves_memory_without_a_record_while_storage_fails) {
   node().tier->write_error = Error{ErrorCode::kSystem, EIO, "disk"};
-  put(0, Retention::kDefault);
+  put(0, Retention::kKeep);
   for (uint32_t id = 1; id < 60; id++) put(id, Retention::kCache);
   EXPECT_TRUE(is_readable(0));
   EXPECT_FALSE(is_readable(1));

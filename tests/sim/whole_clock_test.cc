@@ -262,16 +262,5 @@ TEST_F(ClockTest, a_replace_takes_another_origin_only_if_it_would_repeat_one) {
   }
 }
 
-TEST_F(ClockTest, a_replace_does_not_repeat_the_origin_of_a_hidden_put) {
-  cluster.start_node(3);
-  ASSERT_TRUE(cluster.settle());
-  ASSERT_TRUE(cluster.node(3).put(whole_id(1), whole_content(1, 1)));
-  cluster.run_ms(200);
-  const ObjectRef ref = create(2, 1, {.retention = Retention::kKeep, .is_replacing = true});
-  put_with_origin_of(1, 1, ref);
-  ASSERT_EQ(call(2, op::Seal{ref, kTimeoutMs}).outcome, Outcome::kOk);
-  EXPECT_EQ(call(3, op::Get{whole_id(1), kTimeoutMs, 0}).data_bytes, kBytes);
-}
-
 }  // namespace
 }  // namespace obj::sim::whole_clock_test

@@ -15,6 +15,7 @@
 
 #include "directory/server/directory_server.hh"
 #include "directory/server/member_service.hh"
+#include "directory/wire/bundle.hh"
 #include "tests/directory/fake_decision_store.hh"
 #include "tests/sim/whole_node.hh"
 
@@ -35,6 +36,17 @@ inline ObjectId whole_id(uint32_t n) {
   ObjectId id;
   std::memcpy(id.bytes.data(), &n, sizeof n);
   return id;
+}
+
+// The messages of a bundle, or else the one message.
+inline std::vector<directory::wire::Message> messages_in(std::span<const std::byte> bytes) {
+  std::vector parts = directory::wire::unbundle(bytes);
+  if (parts.empty()) parts.push_back(bytes);
+  std::vector<directory::wire::Message> messages;
+  for (const std::span<const std::byte> part : parts) {
+    if (const auto message = directory::wire::decode(part)) messages.push_back(*message);
+  }
+  return messages;
 }
 
 class WholeCluster {
@@ -68,6 +80,7 @@ class WholeCluster {
     node = std::make_unique<WholeNode>(network, fabric, SourceNode{number, incarnation}, with,
                                        MachineClock{wall_ns, std::to_string(machine.boots)},
                                        seed_ + number, now_ns_);
+    node->run_until = [this](const std::function<bool()>& done) { return run_until(done); };
     return *node;
   }
   // `host`: the address of a node or a directory.
@@ -119,10 +132,8 @@ class WholeCluster {
   const directory::KeptFolders& kept_folders(size_t index) const {
     return directories_[index].server->members().folders();
   }
-  // Null: that directory does not run.
-  const directory::FlushRounds* flush_rounds(size_t index = 0) const {
-    const auto& server = directories_[index].server;
-    return server ? &server->members().rounds() : nullptr;
+  bool is_flushed(uint64_t round) const {
+    return directories_[0].server->members().is_flushed(round);
   }
 
   // The test may have changed a node or its fakes, so by default that counts as an event.
@@ -158,6 +169,10 @@ class WholeCluster {
       }
       return true;
     });
+  }
+  // What the node has sent to the first directory, and what it sends, waits on the way.
+  void hold_reports(uint32_t number, bool holds) {
+    network.set_dropping(address_of(number), "directory:1", holds);
   }
   uint64_t now_ns() const { return now_ns_; }
 

@@ -23,6 +23,7 @@ constexpr std::clock_t kNoTime = 3 * CLOCKS_PER_SEC;
 constexpr std::clock_t kNoTime = CLOCKS_PER_SEC / 2;
 constexpr uint32_t kReuseRounds = 200;
 #endif
+const Attributes kCache{.retention = Retention::kCache};
 
 class WholeClusterTest : public ::testing::Test {
  protected:
@@ -33,7 +34,7 @@ class WholeClusterTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.settle());
   }
   void put(uint32_t node, uint32_t id, size_t bytes, uint32_t version = 0) {
-    ASSERT_TRUE(cluster_.node(node).put(whole_id(id), whole_content(id, bytes, version)));
+    ASSERT_TRUE(cluster_.node(node).put(whole_id(id), whole_content(id, bytes, version), kind_));
     ASSERT_TRUE(cluster_.settle());
   }
   uint32_t get(uint32_t node, uint32_t id, int32_t timeout_ms = kPatienceMs, bool more = false) {
@@ -65,6 +66,7 @@ class WholeClusterTest : public ::testing::Test {
   uint64_t reads_started(uint32_t node) { return cluster_.node(node).objects.reads_in_flight(); }
 
   WholeCluster cluster_;
+  Attributes kind_;  // of put()
   uint32_t next_cell_ = 0;
 };
 
@@ -202,22 +204,7 @@ TEST_F(WithTwoDirectories, a_get_waits_for_no_restart_when_the_first_dies) {
   put(1, 7, 5'000);
   cluster_.kill_directory(0);
   EXPECT_EQ(outcome(2, get(2, 7, 100)), Outcome::kOk);
-  EXPECT_EQ(outcome(2, get(2, 8, 100)), Outcome::kNotFound) << "the second one knows everything";
-}
-
-TEST_F(WithTwoDirectories, one_that_was_frozen_deletes_nothing_that_was_put_since) {
-  start(3);
-  put(1, 7, 5'000);
-  cluster_.freeze_directory(true, 0);
-  const uint32_t tag = cluster_.node(2).ask(op::Delete{whole_id(7)});
-  EXPECT_EQ(outcome(2, tag), Outcome::kUnavailable) << "without etcd only the first one decides";
-  EXPECT_TRUE(holds(1, 7));
-  ASSERT_TRUE(cluster_.node(3).put(whole_id(7), whole_content(7, 5'000, 1)));
-  cluster_.run_ms(100);
-  cluster_.freeze_directory(false, 0);
-  cluster_.run_ms(20'000);  // it is asked again, too
-  EXPECT_TRUE(holds(3, 7));
-  EXPECT_EQ(outcome(2, get(2, 7)), Outcome::kOk);
+  EXPECT_EQ(outcome(2, get(2, 8, 100)), Outcome::kTimeout) << "only a leader calls an id absent";
 }
 
 TEST_F(WholeClusterTest, many_gets_of_one_object_are_one_transfer) {
@@ -272,6 +259,7 @@ TEST_F(WholeClusterTest, what_exists_nowhere_does_not_withhold_what_is_prefetche
 }
 
 TEST_F(WholeClusterTest, one_lost_object_of_a_multi_get_does_not_cost_the_others) {
+  kind_ = kCache;
   start(3);
   put(1, 1, 500);
   put(3, 2, 500);
@@ -301,6 +289,7 @@ TEST_F(WholeClusterTest, a_source_that_dies_is_replaced_by_another_holder) {
 }
 
 TEST_F(WholeClusterTest, the_death_of_the_only_source_is_an_error_that_names_it) {
+  kind_ = kCache;
   WholeNodeOptions options;
   options.pull.object_chunk_size = 100;
   options.pull.max_bytes_in_flight = 200;
@@ -404,16 +393,6 @@ TEST_F(WholeClusterTest, a_delete_without_a_directory_says_that_copies_may_remai
   EXPECT_FALSE(holds(1, 7));
 }
 
-TEST_F(WholeClusterTest, two_puts_of_one_id_give_each_reader_one_of_them_whole) {
-  start(3);
-  ASSERT_TRUE(cluster_.node(1).put(whole_id(7), whole_content(7, 5'000, 1)));
-  ASSERT_TRUE(cluster_.node(2).put(whole_id(7), whole_content(7, 5'000, 2)));
-  ASSERT_TRUE(cluster_.settle());
-  const uint32_t tag = get(3, 7);
-  ASSERT_EQ(outcome(3, tag), Outcome::kOk);
-  EXPECT_NE(is_content(3, tag, 7, 1), is_content(3, tag, 7, 2));
-}
-
 TEST_F(WholeClusterTest, a_prefetched_object_is_here_without_a_get) {
   start(2);
   put(1, 7, 500);
@@ -469,6 +448,7 @@ TEST_F(WholeClusterTest, a_prefetch_of_what_never_comes_ends) {
 
 // The node was told where the object is, once: that is no reason to give up on a new put.
 TEST_F(WholeClusterTest, a_get_waits_for_a_new_put_although_the_located_holder_died_long_ago) {
+  kind_ = kCache;
   start(3);
   put(1, 7, 500);
   bool is_located = false;
@@ -632,6 +612,7 @@ TEST_F(WholeClusterTest, an_object_larger_than_the_arena_is_refused_with_the_siz
 }
 
 TEST_F(WholeClusterTest, a_remote_object_comes_although_the_arena_is_full_of_primaries) {
+  kind_ = kCache;
   WholeNodeOptions options;
   options.arena_bytes = 75 * 1024;
   start(2, options);
@@ -798,11 +779,11 @@ TEST_F(WholeClusterTest, a_node_that_ends_reads_no_more_of_what_it_was_pulling) 
   EXPECT_LT(pulled_bytes, 10'000u);
 }
 
-// A client of this node makes the same id, so there is no memory for a pull of it.
+// A put of the same id waits for its refusal, so there is no memory for a pull of it.
 TEST_F(WholeClusterTest, a_get_cancelled_as_it_asks_for_memory_again_ends) {
   start(2);
   put(1, 7, 500);
-  cluster_.node(2).ask(op::Create{whole_id(7), 500, 0, 0});
+  ASSERT_TRUE(cluster_.node(2).store.create({whole_id(7), 500, 0, 1}));
   const uint32_t tag = get(2, 7);
   const PullManager& pulls = cluster_.node(2).objects.driver.pulls();
   ASSERT_TRUE(cluster_.run_until([&] { return pulls.running_pulls() > 0; }));
@@ -855,11 +836,11 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
   ASSERT_TRUE(
       cluster_.run_until([&] { return node.objects.driver.pulls().wanted_objects() == 0; }));
 
-  EXPECT_FALSE(node.put(whole_id(8), whole_content(8, kBytes)));
+  EXPECT_FALSE(node.plant(whole_id(8), whole_content(8, kBytes)));
   const auto content = whole_content(7, kBytes);
   EXPECT_TRUE(std::ranges::equal(held->ready, std::span(content).first(held->ready.size())));
   source.let_go(ref.slot, ref.generation);
-  EXPECT_TRUE(node.put(whole_id(8), whole_content(8, kBytes)));
+  EXPECT_TRUE(node.plant(whole_id(8), whole_content(8, kBytes)));
 }
 
 // Over UCX the owner sends from its arena: the network reads there until let_go().
@@ -875,7 +856,7 @@ TEST_F(WholeClusterTest, a_deleted_object_stays_while_its_owner_sends_it) {
   EXPECT_EQ(outcome(1, owner.ask(op::Delete{whole_id(7)})), Outcome::kOk);
   const auto fill = [&](uint32_t first_id) {  // more than the arena has
     for (uint32_t id = first_id; id < first_id + 40; id++) {
-      EXPECT_TRUE(owner.put(whole_id(id), whole_content(id, 2'000)));
+      EXPECT_TRUE(owner.put(whole_id(id), whole_content(id, 2'000), kCache));
     }
   };
   fill(100);
@@ -890,6 +871,7 @@ TEST_F(WholeClusterTest, a_deleted_object_stays_while_its_owner_sends_it) {
 // The owner's process is stopped while its card would still serve reads; it evicts and reuses the
 // memory when it goes on. No check passes for bytes that changed.
 TEST_F(WholeClusterTest, memory_that_is_reused_under_a_read_never_becomes_visible) {
+  kind_ = kCache;
   cluster_.fabric.proves = false;
   cluster_.fabric.steps_max = 40;
   WholeNodeOptions options;
@@ -903,7 +885,7 @@ TEST_F(WholeClusterTest, memory_that_is_reused_under_a_read_never_becomes_visibl
     cluster_.run_ms(round % 5);
     // What is read goes, and its memory is filled with something else at once.
     cluster_.node(1).store.remove(whole_id(id));
-    cluster_.node(1).put(whole_id(5'000 + round), whole_content(5'000 + round, 20'000));
+    cluster_.node(1).plant(whole_id(5'000 + round), whole_content(5'000 + round, 20'000), kCache);
     const Outcome got = outcome(2, tag);
     if (got == Outcome::kOk) {
       EXPECT_TRUE(is_content(2, tag, id)) << "round " << round;
@@ -917,6 +899,7 @@ TEST_F(WholeClusterTest, memory_that_is_reused_under_a_read_never_becomes_visibl
 // An owner short of memory evicts what was not used for longest, which is just what is being read.
 // Told of it, it takes others; not told, the reader finds another generation and has nobody to ask.
 TEST_F(WholeClusterTest, an_owner_under_pressure_spares_what_is_read_if_it_is_told) {
+  kind_ = kCache;
   constexpr uint32_t kRounds = 20;
   constexpr uint32_t kObjectBytes = 4'096;
   cluster_.fabric.proves = false;
@@ -934,7 +917,7 @@ TEST_F(WholeClusterTest, an_owner_under_pressure_spares_what_is_read_if_it_is_to
   uint32_t next_id = 10'000;
   const auto push_out = [&] {
     const uint32_t id = next_id++;
-    ASSERT_TRUE(cluster_.node(1).put(whole_id(id), whole_content(id, kObjectBytes)));
+    ASSERT_TRUE(cluster_.node(1).plant(whole_id(id), whole_content(id, kObjectBytes), kCache));
   };
   for (const bool told : {true, false}) {
     cluster_.fabric.tells_leases = told;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -137,7 +138,7 @@ class PutCosts : public DeleteCosts {
     attributes.is_replacing = is_replacing;
     WholeNode& node = cluster.node(kWriter);
     const uint32_t tag = node.ask(op::Create{whole_id(1), 100, 0, 0, AttributesRef(attributes)});
-    const session::Completion created = node.answer(tag)->completion;
+    const session::Completion created = node.await(tag).completion;
     return node.ask(op::Seal{{created.slot, created.generation}, 10'000});
   }
   void await(uint32_t tag) {
@@ -185,7 +186,8 @@ TEST_F(PutCosts, replaces_with_replicas_leave_no_record_in_the_decision_store) {
   EXPECT_EQ(cluster.decisions(0).entries(DecisionTable::kRemovals), 0U);
 }
 
-// Request, order, read, bytes, confirmation and answer. So the read needs nothing but the order.
+// After the grant: request, order, read, bytes, confirmation and answer. So the read needs nothing
+// but the order.
 TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
   start(2);
   put(kWriter, 2);  // the first read from a node asks for its address
@@ -193,15 +195,13 @@ TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
   const uint32_t tag = start_put(2, false);
   bool is_ordered = false;
   cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
-    const auto message = directory::wire::decode(bytes);
-    const auto* const topic =
-        message ? std::get_if<directory::wire::TopicMessage>(&*message) : nullptr;
-    if (topic == nullptr || topic->topic != directory::Topic::kReplicas ||
-        from.ends_with("/directory")) {
-      return;
+    if (from.ends_with("/directory")) return;
+    for (const directory::wire::Message& message : messages_in(bytes)) {
+      const auto* const topic = std::get_if<directory::wire::TopicMessage>(&message);
+      if (topic == nullptr || topic->topic != directory::Topic::kReplicas) continue;
+      const std::vector batch = decode_batch<replication::ToNode>(topic->body).value();
+      for (const auto& each : batch) is_ordered |= std::holds_alternative<replication::Order>(each);
     }
-    const std::vector batch = decode_batch<replication::ToNode>(topic->body).value();
-    for (const auto& each : batch) is_ordered |= std::holds_alternative<replication::Order>(each);
   };
   ASSERT_TRUE(cluster.run_until([&] { return is_ordered; }));
   cluster.network.on_send = nullptr;
@@ -209,6 +209,78 @@ TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.node(2).holds(whole_id(1)); }, 400));
   cluster.freeze_directory(false);
   await(tag);
+}
+
+// A step is one hop, and far shorter than any timer.
+class ClaimCosts : public PutCosts {
+ protected:
+  void SetUp() override {
+    start(3);
+    cluster.run_ms(1'000);
+    cluster.network.is_lockstep = true;
+    cluster.step_ns = 2'000;
+    cluster.network.on_send = [this](const std::string& /*from*/,
+                                     std::span<const std::byte> bytes) {
+      messages += std::ranges::any_of(messages_in(bytes), is_about_puts) ? 1 : 0;
+    };
+  }
+  void TearDown() override { cluster.network.on_send = nullptr; }
+
+  static bool is_about_puts(const directory::wire::Message& message) {
+    const auto* const topic = std::get_if<directory::wire::TopicMessage>(&message);
+    return topic != nullptr ? topic->topic != directory::Topic::kReplicas
+                            : !std::holds_alternative<directory::wire::Heartbeat>(message);
+  }
+  // Makes so many puts at once, and returns the hops until the last answer.
+  uint64_t put_batch(uint32_t count) {
+    WholeNode& node = cluster.node(kWriter);
+    std::vector<uint32_t> tags;
+    while (tags.size() < count) tags.push_back(node.begin_put(whole_id(++last_id_), {}));
+    cluster.step();  // the claim leaves
+    const uint64_t sent_ns = cluster.now_ns();
+    for (const uint32_t tag : tags) EXPECT_EQ(node.await(tag).completion.outcome, Outcome::kOk);
+    return (cluster.now_ns() - sent_ns) / cluster.step_ns;
+  }
+
+  int messages = 0;
+
+ private:
+  uint32_t last_id_ = 0;
+};
+
+TEST_F(ClaimCosts, a_put_or_128_puts_take_two_hops_and_three_messages) {
+  for (const uint32_t count : {1U, 128U}) {
+    messages = 0;
+    EXPECT_EQ(put_batch(count), 2U) << count;
+    cluster.run_ms(1);
+    EXPECT_EQ(messages, 3 + 1) << "the claim, the grant, the report, and its acknowledgement";
+  }
+}
+
+TEST_F(ClaimCosts, in_a_loop_a_report_shares_the_next_claim_and_its_answer_the_next_grant) {
+  constexpr int kPuts = 200;
+  for (int put = 0; put < kPuts; put++) ASSERT_EQ(put_batch(1), 2U) << put;
+  cluster.run_ms(1);
+  EXPECT_LE(messages, 2 * kPuts + 4) << "the first report and the last one travel alone";
+}
+
+TEST_F(ClaimCosts, a_create_and_its_seal_share_one_claim) {
+  WholeNode& node = cluster.node(kWriter);
+  const uint32_t tag = start_put(1, false);
+  EXPECT_NE(node.answer(tag), nullptr);
+  cluster.run_ms(1);
+  EXPECT_EQ(messages, 3 + 1);
+}
+
+TEST_F(PutCosts, a_put_stores_nothing_also_beside_a_dead_node) {
+  start(4);
+  put(kWriter, 1);
+  cluster.kill_node(kHolder);
+  cluster.run_ms(15'000);
+  const uint64_t stored = cluster.decisions(0).changes_stored();
+  for (uint32_t id = 2; id < 50; id++) put(kWriter, id);
+  cluster.run_ms(300);
+  EXPECT_EQ(cluster.decisions(0).changes_stored(), stored);
 }
 
 }  // namespace

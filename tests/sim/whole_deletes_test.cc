@@ -147,12 +147,11 @@ TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
   EXPECT_EQ(read(2, 1), 0U);
   EXPECT_NE(why.find("unconfirmed_objects"), std::string::npos) << why;
   EXPECT_EQ(ask(2, op::Stat{whole_id(1)}), Outcome::kNotFound);
-  ASSERT_TRUE(put(2, 3, 33));
   EXPECT_EQ(stored_removals(), 1U);
   restart_directory();
   EXPECT_EQ(read(2, 2, 5000), 22U);
   start(1);
-  EXPECT_EQ(read(1, 3, 5000), 33U);
+  EXPECT_EQ(read(1, 2, 5000), 22U);
   EXPECT_EQ(read(2, 1), 0U);
   cluster.run_ms(5000);
   EXPECT_EQ(disks[2].records.size(), 1U);
@@ -210,13 +209,13 @@ TEST_F(Deletes, do_not_wait_for_a_frozen_node_that_holds_nothing_of_the_id) {
   ASSERT_TRUE(cluster.run_until([&] { return !node(3).holds(whole_id(2)); }, 3000));
 }
 
-TEST_F(Deletes, find_a_put_whose_report_is_still_on_its_node) {
+TEST_F(Deletes, find_a_put_whose_report_is_still_on_its_way) {
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));
-  node(2).freeze(true);
+  cluster.hold_reports(2, true);
   const uint32_t tag = node(1).ask(op::Delete{whole_id(1)});
   cluster.run_ms(300);
-  node(2).freeze(false);
+  cluster.hold_reports(2, false);
   ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
   EXPECT_FALSE(node(2).holds(whole_id(1)));
 }
@@ -301,29 +300,6 @@ TEST_F(Deletes, make_the_present_nodes_refuse_the_ticket_of_an_absent_holder) {
   EXPECT_NE(by_ticket(1), Outcome::kOk);
 }
 
-// The leader has heard of neither put, and its clock has jumped an hour meanwhile.
-TEST_F(Deletes, remove_what_a_cut_off_node_put_before_them_and_nothing_that_it_put_later) {
-  for (const bool restarts : {false, true}) {
-    start_and_settle({1, 2});
-    const uint32_t before = restarts ? 3 : 1;
-    const uint32_t after = before + 1;
-    cut_off(2, true);
-    node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
-    if (restarts) restart_directory();
-    cluster.run_ms(2000);
-    ASSERT_TRUE(put(2, before, 11));
-    cluster.run_ms(100);
-    ASSERT_TRUE(erase(1, before) && erase(1, after));
-    put_and_spill(2, after, 22);
-    cluster.run_ms(100);
-    if (restarts) start(2);
-    cut_off(2, false);
-    EXPECT_EQ(read(1, after, 15'000), 22U);
-    EXPECT_EQ(read(2, before), 0U);
-  }
-}
-
-// Without a leader, the node notes in its journal which of its puts are unconfirmed.
 TEST_F(Deletes, remove_a_put_that_the_leader_had_acknowledged_just_before_all_died) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
@@ -336,51 +312,6 @@ TEST_F(Deletes, remove_a_put_that_the_leader_had_acknowledged_just_before_all_di
   ASSERT_TRUE(erase(1, 1));
   start_and_settle({2});
   EXPECT_EQ(read(2, 1) + read(1, 1), 0U);
-}
-
-TEST_F(Deletes, a_put_is_visible_only_when_the_journal_has_stopped_sparing_it) {
-  start_and_settle({1, 2});
-  cluster.kill_directory();
-  cluster.run_ms(100);
-  put_and_spill(2, 1, 11);
-  bool is_visible = false;
-  node(2).objects.membership.when_confirmed([&] { is_visible = true; });
-  cluster.run_ms(100);
-  node(2).journal.is_stalled = true;
-  restart_directory();
-  ASSERT_TRUE(cluster.settle());
-  cluster.run_ms(100);
-  EXPECT_FALSE(is_visible);
-  node(2).journal.is_stalled = false;
-  ASSERT_TRUE(cluster.run_until([&] { return is_visible; }, 100));
-  cluster.kill_node(2);
-  restart_directory();
-  ASSERT_TRUE(erase(1, 1));
-  start_and_settle({2});
-  EXPECT_EQ(read(2, 1), 0U);
-}
-
-// Node 2's clock is behind, so the leader's tombstone covers the put that follows the delete.
-TEST_F(Deletes, that_are_repeated_spare_an_acknowledged_put_even_if_its_report_was_refused) {
-  start_and_settle({1, 2});
-  for (const bool is_refused : {false, true}) {
-    const uint32_t id = is_refused ? 2 : 1;
-    ASSERT_TRUE(put(1, id, 11));
-    ASSERT_TRUE(cluster.settle());
-    node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
-    node(2).freeze_directory_link(true);
-    ASSERT_TRUE(erase(1, id));
-    cluster.directory_state().set_takes_objects(!is_refused);
-    ASSERT_TRUE(put(2, id, 22));
-    node(2).freeze_directory_link(false);
-    ASSERT_TRUE(cluster.settle());
-    ASSERT_TRUE(node(2).objects.membership.puts().empty());
-    cut_off(2, true);
-    cluster.run_ms(1200);
-    cut_off(2, false);
-    cluster.run_ms(5000);
-    EXPECT_EQ(read(2, id), 22U) << is_refused;
-  }
 }
 
 // Node 1 and the directory lose their disks while node 2 is cut off, so nobody expects node 2.
@@ -411,12 +342,12 @@ TEST_F(NewStore, sends_its_deletes_to_a_node_that_comes_late_and_spares_later_pu
   replace_the_directory();
   ASSERT_TRUE(erase(1, 1) && erase(1, 3));
   cluster.run_ms(100);
-  ASSERT_TRUE(put(2, 3, 33));
+  ASSERT_TRUE(put(1, 3, 33));
   cluster.run_ms(30'000);
   let_it_join();
   EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
   EXPECT_EQ(read(1, 2), 22U);
-  EXPECT_EQ(read(1, 3), 33U);
+  EXPECT_EQ(read(2, 3), 33U);
 }
 
 TEST_F(NewStore, removes_the_record_of_a_restarted_node_whose_clock_is_ahead) {
@@ -446,17 +377,6 @@ TEST_F(NewStore, doubts_nothing_after_a_restart_if_it_has_deleted_nothing) {
   EXPECT_EQ(read(1, 1) + read(1, 2), 33U);
 }
 
-TEST_F(NewStore, removes_what_a_node_put_before_it_joined_any_store) {
-  start_and_settle({1});
-  cut_off(2, true);
-  start(2);
-  ASSERT_TRUE(put(2, 1, 11));
-  cluster.run_ms(100);
-  ASSERT_TRUE(erase(1, 1));
-  let_it_join();
-  EXPECT_EQ(read(1, 1) + read(2, 1), 0U);
-}
-
 TEST_F(Deletes, that_have_failed_do_not_take_effect_later) {
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));
@@ -475,7 +395,7 @@ TEST_F(Deletes, make_the_removal_of_a_record_durable_that_a_node_had_given_up) {
     const uint32_t id = has_other_holder ? 2 : 1;
     put_and_spill(2, id, 11);
     if (has_other_holder) {
-      ASSERT_TRUE(put(1, id, 12));
+      ASSERT_EQ(read(1, id), 11U);
     }
     node(2).store.withdraw(whole_id(id));
     node(2).storage->drop_record(whole_id(id));
@@ -546,12 +466,12 @@ TEST_F(Deletes, go_on_beyond_the_limit_of_a_member_whose_copies_are_unknown) {
   EXPECT_EQ(review(2).withheld(), 1U) << "the leader still remembers the delete of the other";
 }
 
-TEST(ElectedDeletes, fail_and_name_etcd_while_it_is_away_and_gets_and_puts_go_on) {
+TEST(ElectedDeletes, fail_and_name_etcd_while_it_is_away_and_gets_go_on) {
   Site site(1, 3);
   site.start_and_settle({1, 2});
+  ASSERT_TRUE(site.put(2, 1, 11));
   site.cluster.decisions().is_away = true;
   site.cluster.run_ms(3000);
-  ASSERT_TRUE(site.put(2, 1, 11));
   EXPECT_EQ(site.read(1, 1), 11U);
   const auto answer = site.await(1, site.node(1).ask(op::Delete{whole_id(1)}));
   EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
@@ -603,77 +523,6 @@ TEST_F(Deletes, keep_the_put_that_follows_without_waiting_also_on_a_slow_clock) 
   EXPECT_EQ(read(1, 1), 12U);
 }
 
-TEST_F(Deletes, of_a_failed_put_spare_the_put_of_a_node_with_the_same_clock) {
-  start_and_settle({1, 2});
-  const auto seal = [&](uint32_t at, const Attributes& attributes) {
-    const uint32_t tag = node(at).ask(op::Create{whole_id(1), 4, 0, 0, AttributesRef(attributes)});
-    const session::Completion created = node(at).answer(tag)->completion;
-    return node(at).ask(op::Seal{{created.slot, created.generation}, 5000});
-  };
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 2;
-  node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
-  const uint32_t failing = seal(1, replicated);
-  const Version failing_version = node(1).store.look_up(whole_id(1))->placement.version;
-  node(2).store.clock().observe(failing_version - 1);
-  ASSERT_EQ(await(2, seal(2, {})).completion.outcome, Outcome::kOk);
-  // A PutName tells puts apart by nothing else.
-  EXPECT_NE(node(2).store.look_up(whole_id(1))->placement.version, failing_version);
-  ASSERT_NE(await(1, failing).completion.outcome, Outcome::kOk);
-  cluster.run_ms(1000);
-  EXPECT_TRUE(node(2).holds(whole_id(1)));
-}
-
-// The leader's clock is an hour ahead of node 2's, which puts after the delete.
-class LaterReplica : public Deletes {
- protected:
-  void delete_and_put_again() {
-    const Version ahead = node(1).store.clock().now() + kHourNs;
-    node(1).store.clock().observe(ahead);
-    ASSERT_TRUE(erase(1, 1));
-    Attributes attributes;
-    attributes.retention = Retention::kKeep;
-    attributes.replicas = 3;
-    const auto created =
-        await(2, node(2).ask(op::Create{whole_id(1), 4, 0, 0, AttributesRef(attributes)}));
-    const uint32_t tag =
-        node(2).ask(op::Seal{{created.completion.slot, created.completion.generation}, 20'000});
-    cut_off(2, false);
-    ASSERT_EQ(await(2, tag).completion.outcome, Outcome::kOk);
-    ASSERT_LT(node(3).store.look_up(whole_id(1)).value().placement.version, ahead);
-  }
-  void expect_it_to_survive_an_absence() {
-    const auto is_gone = [&] { return !node(3).holds(whole_id(1)); };
-    cut_off(3, true);
-    cluster.run_ms(1200);
-    cut_off(3, false);
-    EXPECT_FALSE(cluster.run_until(is_gone, 5000));
-  }
-};
-
-TEST_F(LaterReplica, is_spared_when_the_leader_repeats_its_recent_removals) {
-  start_and_settle({1, 2, 3});
-  ASSERT_TRUE(put(1, 1, 11));
-  cluster.run_ms(100);
-  cut_off(2, true);
-  delete_and_put_again();
-  expect_it_to_survive_an_absence();
-}
-
-TEST_F(LaterReplica, is_spared_by_a_removal_that_its_holder_still_owes) {
-  disks[3].is_away = true;
-  start_and_settle({1, 2, 3});
-  node(3).journal.is_failing = true;
-  cut_off(2, true);
-  cluster.run_ms(1200);
-  delete_and_put_again();
-  ASSERT_GT(stored_removals(), 0U);
-  node(3).journal.is_failing = false;
-  expect_it_to_survive_an_absence();
-  EXPECT_EQ(stored_removals(), 0U);
-}
-
 TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
@@ -688,16 +537,11 @@ TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   EXPECT_EQ(node(2).objects.deletes.tombstones(), 0U);
 }
 
-TEST_F(Deletes, an_exclusive_put_does_not_replace_a_withheld_object) {
+TEST_F(Deletes, a_put_does_not_replace_a_withheld_object) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
   start(2);
-  const op::Create create{.id = whole_id(1),
-                          .data_bytes = 4,
-                          .metadata_bytes = 0,
-                          .timeout_ms = 0,
-                          .attributes = AttributesRef(Attributes{.is_exclusive = true})};
-  EXPECT_EQ(ask(2, create), Outcome::kUnavailable);
+  EXPECT_EQ(ask(2, op::Create{whole_id(1), 4, 0, 0}), Outcome::kUnavailable);
   EXPECT_EQ(read(2, 1, 5000), 11U);
 }
 
@@ -779,7 +623,8 @@ TEST_F(Deletes, a_new_node_joins_only_when_the_directory_can_record_that) {
   cluster.decisions().write_failure = "the disk is full";
   start(2);
   cluster.run_ms(1'000);
-  ASSERT_TRUE(put(2, 1, 11));
+  EXPECT_FALSE(node(2).objects.membership.is_admitted());
+  node(2).begin_put(whole_id(1), std::array<std::byte, 4>{std::byte{11}});
   EXPECT_TRUE(erase(1, 3));
   cluster.kill_directory();
   cluster.decisions().write_failure.clear();
@@ -903,32 +748,17 @@ class RandomRun : private Site {
   void disturb(uint32_t at) {
     if (is_out(health_[at])) return heal(at);
     if (below(4) == 0) {
-      for (uint32_t each = 1; each <= kNodes; each++) {
-        if (health_[each] > Health::kDead && has_unconfirmed_puts(each)) return;
-      }
-      rejoined_ns_ = cluster.now_ns();
       return restart_directory(below(static_cast<uint32_t>(directories_)));
     }
     if (std::ranges::count_if(health_, is_out) == 2) return;
     const Health fault =
         std::array{Health::kDead, Health::kDead, Health::kFrozen, Health::kCutOff}[below(4)];
     if (fault == Health::kDead) return kill(at);
-    if (has_unheard_puts(at)) return;
     health_[at] = fault;
     if (health_[at] == Health::kFrozen) node(at).freeze(true);
     if (health_[at] == Health::kCutOff) cut_off(at, true, directories_);
   }
-  bool has_unconfirmed_puts(uint32_t at) { return !node(at).objects.membership.puts().empty(); }
-  // No leader may take over while such a put is out of its reach. After a crash or a jump of the
-  // clock, the node could not tell that the put precedes a delete: exception 2 of
-  // docs/lifetimes.md.
-  bool has_unheard_puts(uint32_t at) {
-    Membership& membership = node(at).objects.membership;
-    return has_unconfirmed_puts(at) &&
-           (!membership.is_admitted() || membership.puts().first_ns() <= rejoined_ns_);
-  }
   void kill(uint32_t at) {
-    if (has_unheard_puts(at)) return;
     health_[at] = Health::kDead;
     cluster.kill_node(at);
     for (Object& object : objects_) {
@@ -936,7 +766,6 @@ class RandomRun : private Site {
     }
   }
   void heal(uint32_t at) {
-    rejoined_ns_ = cluster.now_ns();
     if (health_[at] == Health::kDead) {
       if (below(3) == 0) options[at].clock_skew_ns = any_skew();
       start(at);
@@ -1031,7 +860,6 @@ class RandomRun : private Site {
   std::array<Object, kIds> objects_{};
   uint32_t serial_ = 0;
   std::map<uint32_t, uint32_t> writers_;  // by serial
-  uint64_t rejoined_ns_ = 0;              // when a node last began to join anew
 };
 
 void run_seeds(size_t directories) {

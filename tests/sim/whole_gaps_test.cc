@@ -43,7 +43,6 @@ class WholeGaps : public testing::Test {
     ASSERT_TRUE(cluster_.settle());
   }
   void put(uint32_t node, const std::string& name, Attributes attributes = {}) {
-    attributes.retention = Retention::kKeep;
     attributes.name = name;
     ASSERT_TRUE(cluster_.node(node).put(object_id_from_name(name), {}, attributes));
     ASSERT_TRUE(cluster_.settle());
@@ -108,9 +107,13 @@ TEST_F(WholeGaps, only_a_page_that_omits_a_missing_name_is_incomplete) {
   EXPECT_EQ(with_missing("b/"), (Names{"b/1", "b/2 lost", "b/3"}));
 }
 
-TEST_F(WholeGaps, a_first_page_tells_that_its_flush_has_failed) {
+TEST_F(WholeGaps, a_first_page_tells_that_a_turn_has_not_ended) {
   put(2, "a/1");
-  cluster_.node(2).freeze(true);
+  cluster_.node(3).freeze(true);
+  EXPECT_EQ(gaps("a/"), 0U) << "that node has no turn";
+  WholeNode& writer = cluster_.node(2);
+  writer.await(writer.ask(op::Create{object_id_from_name("a/2"), 0, 0, 0}));
+  writer.freeze(true);
   EXPECT_EQ(gaps("a/"), kGapUnflushed);
 }
 
@@ -223,7 +226,9 @@ TEST_F(WholeGaps, a_stop_is_a_gap_only_if_it_loses_an_object) {
 
 TEST_F(WholeGaps, replicas_outlast_fewer_gaps_and_durable_puts_any_crash) {
   put(1, "b/twice/1", {.replicas = 2});
-  put(1, "b/durable/1", {.is_durable = true});
+  // The nodes have no storage.
+  ASSERT_TRUE(cluster_.node(1).plant(object_id_from_name("b/durable/1"), {},
+                                     {.name = "b/durable/1", .is_durable = true}));
   put(2, "b/2");
   put(3, "b/3");
   crash_with_directory(3);

@@ -174,32 +174,6 @@ TEST_F(Hinted, a_wrong_hint_gets_one_attempt_and_is_corrected) {
   EXPECT_EQ(reader().objects.hints.wrong(), 2U);
 }
 
-TEST_F(Hinted, a_hint_leads_to_no_put_that_the_directory_hides) {
-  start();
-  put(kHolder, 9);
-  ASSERT_EQ(read(9), kHolder);
-  put(kOther, 1);
-  put(kHolder, 1);
-  reader().parts().hints.set_holder(HintKey(whole_id(1)), kHolder);
-  EXPECT_EQ(read(1), kOther);
-}
-
-TEST_F(Hinted, a_put_that_follows_a_batch_of_visible_ones_is_hidden) {
-  start();
-  WholeNode& first = cluster.node(kHolder);
-  uint32_t tag = 0;
-  for (uint32_t id = 1; id <= 200; id++) {
-    const session::Completion made =
-        first.answer(first.ask(op::Create{whole_id(id), 1, 0, 0}))->completion;
-    first.fill(made.offset, std::array{std::byte{kHolder}});
-    tag =
-        first.ask(op::Seal{{made.slot, made.generation}, 1'000, {0, session::PutTerms::kVisible}});
-  }
-  ASSERT_TRUE(cluster.run_until([&] { return first.answer(tag) != nullptr; }));
-  put(kOther, 200);
-  EXPECT_EQ(read(200), kHolder);
-}
-
 TEST_F(Hinted, a_hint_leads_to_no_put_below_the_floor_of_the_node_or_the_process) {
   start();
   put(kHolder, 1, 3);
@@ -256,17 +230,19 @@ TEST_F(Hinted, a_silent_node_delays_one_read_in_eight) {
 
 TEST_F(Hinted, a_ticket_finds_a_put_that_is_not_reported_although_its_holder_is_slow) {
   start();
+  ASSERT_TRUE(cluster.node(kHolder).put(whole_id(1), std::array{std::byte{kHolder}}));
+  cluster.hold_reports(kHolder, true);
   cluster.node(kHolder).freeze(true);
-  put(kHolder, 1);
   cluster.after_step = [this, thaw_ns = cluster.now_ns() + 100 * kMs] {
     cluster.node(kHolder).freeze(cluster.now_ns() < thaw_ns);
   };
   EXPECT_EQ(read(1, {.ticket = kHolder}), kHolder);
+  cluster.hold_reports(kHolder, false);
   EXPECT_EQ(read(2, {.ticket = kHolder}), OBJ_ENOTFOUND);
   EXPECT_EQ(read(1, {.ticket = kOther}), kHolder);
   EXPECT_EQ(read(1, {.ticket = 77}), kHolder);
-  cluster.kill_directory();
   put(kHolder, 100, 200);
+  cluster.kill_directory();
   EXPECT_EQ(read(100, {.ticket = kHolder, .count = 200}), kHolder);
 }
 
@@ -275,7 +251,7 @@ TEST_F(Hinted, a_read_that_waits_subscribes_and_ends_with_the_put) {
   const uint64_t put_ns = cluster.now_ns() + 1'000 * kMs;
   cluster.after_step = [&] {
     if (cluster.now_ns() == put_ns)
-      cluster.node(kHolder).put(whole_id(1), std::array{std::byte{kHolder}});
+      cluster.node(kHolder).begin_put(whole_id(1), std::array{std::byte{kHolder}});
   };
   EXPECT_EQ(read(1, {.flags = 0}), kHolder);
   EXPECT_LT(cluster.now_ns(), put_ns + 5 * kMs);

@@ -47,6 +47,13 @@ class Hops : public testing::Test {
   void put(uint32_t at, uint32_t id, uint32_t version = 0) {
     ASSERT_TRUE(node(at).put(whole_id(id), whole_content(id, 100, version)));
   }
+  // The seal that puts the object. The node has the name's turn for it.
+  op::Seal create(uint32_t at, uint32_t id) {
+    const session::Completion created =
+        node(at).await(node(at).ask(op::Create{whole_id(id), 100, 0, 0})).completion;
+    node(at).fill(created.offset, whole_content(id, 100));
+    return {{created.slot, created.generation}};
+  }
   uint32_t get(uint32_t id, GetHints hints, int32_t timeout_ms = 5000, bool more = false) {
     return node(1).ask(op::Get{.id = whole_id(id),
                                .timeout_ms = timeout_ms,
@@ -97,9 +104,11 @@ TEST_F(Hops, a_waiting_ticket_gets_its_bytes_in_one_message_also_beside_other_de
   cluster.run_ms(5);
   EXPECT_TRUE(is_subscribed(1));
   ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(103)})), Outcome::kOk);
+  const op::Seal seal = create(2, 1);
+  cluster.run_ms(1);
   cluster.freeze_directory(true);
   sent.clear();
-  put(2, 1);
+  node(2).ask(seal);
   EXPECT_TRUE(has_read(tag, 1));
   cluster.run_ms(5);
   EXPECT_EQ(sent[address_of(2)], 1);
@@ -247,6 +256,47 @@ TEST_F(Hops, a_holder_gets_one_notice_of_use_in_10_ms_and_the_first_at_once) {
 TEST_F(Hops, deletes_travel_as_runs) {
   start();
   EXPECT_LT(bytes_of_deletes(), 50 * 50U);
+}
+
+// A step is one hop, and far shorter than any timer.
+class HandOff : public Hops {
+ protected:
+  void SetUp() override {
+    start();
+    cluster.network.is_lockstep = true;
+    cluster.step_ns = 2'000;
+  }
+  // From the step in which node 2 acts on its client's request until node 1 has object 1.
+  uint64_t hops_until_read(uint32_t tag) {
+    cluster.step();
+    const uint64_t sent_ns = cluster.now_ns();
+    EXPECT_TRUE(has_read(tag, 1));
+    return (cluster.now_ns() - sent_ns) / cluster.step_ns;
+  }
+};
+
+// The claim, the leader's word to the reader, its ask, and the bytes.
+TEST_F(HandOff, by_name_takes_four_hops) {
+  const uint32_t tag = get(1, {});
+  cluster.run_ms(30);
+  node(2).begin_put(whole_id(1), whole_content(1, 100));
+  EXPECT_EQ(hops_until_read(tag), 4U);
+}
+
+TEST_F(HandOff, to_a_parked_ticket_that_expects_the_put_takes_one_hop) {
+  const uint32_t tag = get(1, kExpectedAtTwo);
+  cluster.run_ms(1);
+  node(2).begin_put(whole_id(1), whole_content(1, 100));
+  EXPECT_EQ(hops_until_read(tag), 1U);
+}
+
+// As a stream's writer, which creates its next step before it has the bytes.
+TEST_F(HandOff, of_an_object_that_was_created_early_takes_one_hop) {
+  const op::Seal seal = create(2, 1);
+  const uint32_t tag = get(1, kAtTwo);
+  cluster.run_ms(1);
+  node(2).ask(seal);
+  EXPECT_EQ(hops_until_read(tag), 1U);
 }
 
 }  // namespace

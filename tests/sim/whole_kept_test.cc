@@ -59,7 +59,7 @@ class KeptRun {
 
   void put(WholeNode& node) {
     const uint32_t id = ++last_id_;
-    const AttributesRef attributes({.retention = static_cast<Retention>(random_() % 3)});
+    const AttributesRef attributes({.retention = static_cast<Retention>(random_() % 2)});
     const auto& created = await(node, op::Create{whole_id(id), kObjectBytes, 0, 20, attributes});
     if (created.completion.outcome != Outcome::kOk) {
       EXPECT_EQ(created.completion.outcome, Outcome::kOutOfMemory);

@@ -124,17 +124,17 @@ TEST_F(WholeLimit, the_coldest_cache_records_make_way) { expect_cache_makes_way(
 TEST_F(WholeLimit, stored_objects_stay_and_can_be_read_while_puts_are_refused) {
   WholeNode& node = start(1, &disk_);
   limit(node);
-  const uint32_t count = fill(node, 0, kMost, Retention::kDefault);
+  const uint32_t count = fill(node, 0, kMost, Retention::kKeep);
   EXPECT_EQ(last_.completion.outcome, Outcome::kOutOfMemory);
   EXPECT_EQ(last_.completion.state, session::kFullMemoryLimit);
   EXPECT_TRUE(last_.detail.contains("memory_limit of 56")) << last_.detail;
   EXPECT_GT(count, kFitting * 3 / 4);
-  EXPECT_EQ(put(node, 0, Retention::kDefault).completion.outcome, Outcome::kExists);
+  EXPECT_EQ(put(node, 0, Retention::kKeep).completion.outcome, Outcome::kExists);
   EXPECT_EQ(await(node, op::Get{whole_id(0), 1000, 0}).completion.outcome, Outcome::kOk);
   cluster_.run_ms(50);
   EXPECT_EQ(held(node, 0, count), count);
   for (uint32_t id = 1; id < 200; id++) node.storage->remove(whole_id(id));
-  EXPECT_EQ(put(node, count, Retention::kDefault).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(put(node, count, Retention::kKeep).completion.outcome, Outcome::kOk);
 }
 
 TEST_F(WholeLimit, a_full_node_takes_no_replica_but_serves_a_remote_get) {
@@ -168,11 +168,11 @@ TEST_F(WholeLimit, nodes_evict_for_the_directory_and_then_refuse_puts) {
 
 TEST_F(WholeLimit, a_full_directory_costs_the_coldest_cache_objects_of_the_cluster) {
   limit_directory();
-  WholeNode& plain = start(1);
+  WholeNode& keeper = start(1);
   WholeNode& cold = start(2);
   WholeNode& warm = start(3);
   cluster_.step_ns = 10'000'000;
-  ASSERT_EQ(fill(plain, 0, 100, Retention::kDefault), 100U);
+  ASSERT_EQ(fill(keeper, 0, 100, Retention::kKeep), 100U);
   ASSERT_EQ(fill(cold, 1000, 5000, Retention::kCache), 5000U);
   cluster_.run_ms(60'000);
   ASSERT_EQ(fill(warm, 10'000, 12'000, Retention::kCache), 12'000U);
@@ -180,15 +180,15 @@ TEST_F(WholeLimit, a_full_directory_costs_the_coldest_cache_objects_of_the_clust
     ASSERT_EQ(fill(warm, id, id + 16, Retention::kCache), id + 16) << last_.detail;
     cluster_.run_ms(100);
   }
-  EXPECT_EQ(held(plain, 0, 100), 100U);
+  EXPECT_EQ(held(keeper, 0, 100), 100U);
   EXPECT_EQ(held(warm, 10'000, 12'800), 2800U);
   EXPECT_LT(held(cold, 1000, 5000), 3600U);
 }
 
-TEST_F(WholeLimit, lasting_pressure_costs_no_hot_plain_object) {
+TEST_F(WholeLimit, lasting_pressure_costs_no_hot_object) {
   limit_directory();
   start(1);
-  expect_hot_objects_stay(start(2), Retention::kDefault);
+  expect_hot_objects_stay(start(2), Retention::kCache);
 }
 
 TEST_F(WholeLimit, no_hot_object_goes_for_a_node_that_is_slow_to_drop_its_cold_ones) {
@@ -202,7 +202,7 @@ TEST_F(WholeLimit, hot_cache_records_stay_beside_old_objects_that_are_stored) {
   start(1);
   WholeNode& hot = cluster_.start_node(2, {.arena_bytes = 32 << 10, .slots = 1024, .disk = &disk_});
   ASSERT_TRUE(cluster_.settle());
-  ASSERT_EQ(fill(hot, 20'000, 20'050, Retention::kDefault), 20'050U);
+  ASSERT_EQ(fill(hot, 20'000, 20'050, Retention::kKeep), 20'050U);
   expect_hot_objects_stay(hot, Retention::kCache);
   EXPECT_GT(hot.storage->spilled().cache_bytes(false), 0U);
 }
@@ -224,7 +224,7 @@ TEST_F(WholeLimit, what_the_directory_refused_at_its_ceiling_is_reported_again) 
   WholeNode& node = start(1);
   limit_.set_reserved(kLimitBytes);
   cluster_.run_ms(100);
-  ASSERT_TRUE(node.put(whole_id(1), {}, {.retention = Retention::kKeep}));
+  ASSERT_TRUE(node.plant(whole_id(1), {}, {.retention = Retention::kKeep}));
   ASSERT_TRUE(cluster_.settle());
   EXPECT_EQ(cluster_.directory_state().objects(), 0U);
   limit_.set_reserved(0);
@@ -239,7 +239,7 @@ TEST_F(WholeLimit, the_notice_of_a_directory_that_died_ends) {
   EXPECT_EQ(put(node, 1, Retention::kKeep).completion.outcome, Outcome::kOutOfMemory);
   cluster_.kill_directory();
   cluster_.run_ms(1500);
-  EXPECT_EQ(put(node, 1, Retention::kKeep).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(put(node, 1, Retention::kKeep).completion.outcome, Outcome::kUnavailable);
 }
 
 template <class Record>
@@ -251,9 +251,9 @@ std::string bytes_of(const Record& record) {
 // A change of these bytes needs a higher kProtocol.
 TEST(LimitMessages, golden) {
   using namespace std::string_literals;
-  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4, 5, 6}),
-            "\32\0\2\1\3\0\0\0\0\0\0\0\4\0\0\0\5\0\0\0\6\0\0\0\0\0\0\0"s);
-  EXPECT_EQ(bytes_of(directory::RoomAnswer{1, 2}), "\20\0\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"s);
+  EXPECT_EQ(bytes_of(directory::RoomNotice{Pressure::kFull, 3, 4, 5}),
+            "\21\0\2\3\0\0\0\0\0\0\0\4\0\0\0\5\0\0\0"s);
+  EXPECT_EQ(bytes_of(directory::RoomAnswer{1}), "\10\0\1\0\0\0\0\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
   EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\33\0\0"s + cursor + "\1\0\0\0\0\1\0/\0"s);
 }

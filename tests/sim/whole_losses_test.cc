@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Missing and lost objects, two puts of one id, and exclusive puts, on whole nodes.
+// Missing and lost objects, and puts that race for one id, on whole nodes.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -23,6 +23,7 @@ using session::Outcome;
 constexpr uint64_t kLossMs = 3000;
 constexpr ScopeId kScope = 9;
 constexpr GetHints kIfExists{.if_exists = true};
+const Attributes kCache{.retention = Retention::kCache};
 
 Attributes kept(ScopeId scope = kNoScope) {
   return {.retention = Retention::kKeep, .scope = scope};
@@ -141,9 +142,8 @@ TEST_F(WholeLosses, a_get_fails_when_the_new_put_of_a_lost_object_is_given_up) {
   constexpr SessionId kWriter = 2;
   put(2, 1, kept());
   cluster.kill_node(2);
+  cluster.node(1).await(cluster.node(1).ask(op::Create{whole_id(1), 100, 0, -1}, kWriter), kWriter);
   const uint32_t waiting = start_get(1, 1);
-  cluster.run_ms(kLossMs / 2);
-  cluster.node(1).ask(op::Create{whole_id(1), 100, 0, 1000}, kWriter);
   cluster.run_ms(2 * kLossMs);
   ASSERT_EQ(cluster.node(1).answer(waiting), nullptr);
   cluster.node(1).service.end_session(kWriter);
@@ -175,7 +175,7 @@ TEST_F(WholeLosses, a_slow_node_has_lost_nothing) {
 TEST_F(WholeLosses, what_is_deleted_expired_or_not_kept_is_not_lost) {
   put(2, 1, kept());
   put(2, 2, {.retention = Retention::kKeep, .ttl_ms = 2000});
-  put(2, 3, {.name = "not kept"});
+  put(2, 3, kCache);
   put(3, 4, kept());
   cluster.kill_node(2);
   await(1, cluster.node(1).ask(op::Delete{whole_id(4)}));
@@ -193,7 +193,7 @@ TEST_F(WholeLosses, a_readers_copy_prevents_the_loss) {
   EXPECT_TRUE(reads(1, start_get(1, 1), 1, 0));
 }
 
-TEST_F(WholeLosses, gets_wait_for_a_subscribers_put_which_does_not_delete_the_old_object) {
+TEST_F(WholeLosses, gets_wait_for_a_subscribers_put_which_supersedes_the_lost_object) {
   put(2, 1, kept(kScope));
   put(2, 2, kept());
   subscribe(3);
@@ -208,7 +208,7 @@ TEST_F(WholeLosses, gets_wait_for_a_subscribers_put_which_does_not_delete_the_ol
   EXPECT_TRUE(reads(1, waiting, 1, 1));
   cluster.node(2).freeze(false);
   cluster.run_ms(kLossMs);
-  EXPECT_TRUE(reads(2, start_get(2, 1), 1, 0));
+  EXPECT_TRUE(reads(2, start_get(2, 1), 1, 1));
   EXPECT_TRUE(reads(1, start_get(1, 2), 2, 0));
   EXPECT_EQ(health(1).last().lost_objects, 0U);
 }
@@ -250,7 +250,7 @@ TEST_F(WholeLosses, every_node_hears_the_sums_and_lost_objects_are_listed_in_pag
   for (uint32_t id = 0; id < kObjects; id++) {
     put(2, id, {.retention = Retention::kKeep, .name = id < 10 ? "a" + std::to_string(id) : ""});
   }
-  put(2, 100, {});
+  put(2, 100, kCache);
   put(3, 101, kept());
   cluster.kill_node(2);
   cluster.run_ms(2000);
@@ -450,7 +450,7 @@ TEST_F(WholeLeaders, without_a_leader_nothing_is_declared_and_the_next_one_decla
 
 TEST_F(WholeLeaders, a_standby_shows_the_new_put_of_what_a_lost_node_had) {
   put(2, 1, kept());
-  put(2, 2, {});
+  put(2, 2, kCache);
   cluster.kill_node(2);
   cluster.run_ms(2 * kLossMs);
   for (const uint32_t id : {1U, 2U}) put(3, id, {}, 3);
@@ -464,6 +464,7 @@ TEST_F(WholeLeaders, a_standby_shows_the_new_put_of_what_a_lost_node_had) {
 class WholeSilence : public WholeLosses, public testing::WithParamInterface<Retention> {
  protected:
   Attributes attributes() const { return {.retention = GetParam()}; }
+  static bool is_kept() { return GetParam() == Retention::kKeep; }
   void stall(uint32_t node) {
     cluster.node(node).freeze(true);
     cluster.run_ms(1300);
@@ -501,61 +502,10 @@ TEST_P(WholeSilence, a_get_that_waits_for_no_put_ends_when_the_holder_is_lost) {
   put(2, 1, attributes());
   const uint64_t stalled_ns = cluster.now_ns();
   stall(2);
-  EXPECT_EQ(await(1, start_get(1, 1, 50'000, kIfExists)).completion.outcome, Outcome::kNotFound);
+  EXPECT_EQ(await(1, start_get(1, 1, 50'000, kIfExists)).completion.outcome,
+            is_kept() ? Outcome::kLost : Outcome::kNotFound);
   EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
-  EXPECT_EQ(look_up(1, 1).place, session::Place::kNowhere);
-}
-
-TEST_P(WholeSilence, a_higher_put_is_not_read_while_the_lower_ones_holder_is_silent) {
-  put(2, 1, attributes(), 2);
-  put(3, 1, attributes(), 3);
-  put(2, 2, attributes(), 2);
-  stall(2);
-  ASSERT_TRUE(cluster.node(3).put(whole_id(2), whole_content(2, 100, 3), attributes()));
-  for (const uint32_t id : {1U, 2U}) expect_blames(2, await(1, start_get(1, id, 200)));
-  const uint32_t waiting = start_get(1, 1);
-  cluster.node(2).freeze(false);
-  EXPECT_TRUE(reads(1, waiting, 1, 2));
-  EXPECT_TRUE(reads(1, start_get(1, 2), 2, 2));
-}
-
-TEST_P(WholeSilence, the_higher_put_is_read_once_that_holder_is_lost) {
-  put(2, 1, attributes(), 2);
-  put(3, 1, attributes(), 3);
-  const uint64_t stalled_ns = cluster.now_ns();
-  stall(2);
-  EXPECT_TRUE(reads(1, start_get(1, 1, 50'000, kIfExists), 1, 3));
-  EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
-}
-
-TEST_F(WholeLosses, an_id_is_not_lost_while_the_holder_of_another_put_may_return) {
-  for (const uint32_t node : {4U, 5U}) cluster.start_node(node);  // the leader must hear half
-  put(2, 1, kept(), 2);
-  put(3, 1, kept(), 3);
-  cluster.kill_node(2);
-  cluster.run_ms(kLossMs / 2);
-  cluster.node(3).freeze(true);
-  const uint32_t tag = start_get(1, 1);
-  cluster.run_ms(kLossMs * 3 / 4);
-  cluster.node(3).freeze(false);
-  EXPECT_TRUE(reads(1, tag, 1, 3));
-}
-
-TEST_P(WholeSilence, the_higher_put_is_not_absent_when_the_lower_one_expires) {
-  put(2, 1, {.ttl_ms = 2000}, 2);
-  put(3, 1, attributes(), 3);
-  stall(3);
-  ASSERT_TRUE(cluster.run_until([&] { return !cluster.node(2).holds(whole_id(1)); }));
-  cluster.run_ms(100);
-  EXPECT_EQ(await(1, start_get(1, 1, 100, kIfExists)).completion.outcome, Outcome::kTimeout);
-}
-
-TEST_P(WholeSilence, the_higher_put_is_found_as_soon_as_a_silent_holders_lower_one_expires) {
-  put(2, 1, {.retention = GetParam(), .ttl_ms = 1700}, 2);
-  put(3, 1, attributes(), 3);
-  stall(2);
-  cluster.run_ms(500);
-  EXPECT_EQ(look_up(1, 1).place, session::Place::kRemoteMemory);
+  EXPECT_EQ(look_up(1, 1).place, is_kept() ? session::Place::kLost : session::Place::kNowhere);
 }
 
 TEST_P(WholeSilence, a_new_put_is_read_at_once_after_a_delete_or_the_holders_restart) {
@@ -566,9 +516,8 @@ TEST_P(WholeSilence, a_new_put_is_read_at_once_after_a_delete_or_the_holders_res
   EXPECT_EQ(look_up(1, 1).place, session::Place::kNowhere);
   ASSERT_TRUE(cluster.node(3).put(whole_id(1), whole_content(1, 100, 3)));
   EXPECT_TRUE(reads(1, start_get(1, 1, 200), 1, 3));
-  ASSERT_TRUE(cluster.node(3).put(whole_id(2), whole_content(2, 100, 3)));
-  cluster.run_ms(50);
   cluster.start_node(2);
+  ASSERT_TRUE(cluster.node(3).put(whole_id(2), whole_content(2, 100, 3)));
   EXPECT_TRUE(reads(1, start_get(1, 2, 500), 2, 3));
 }
 
@@ -586,35 +535,25 @@ TEST_P(WholeSilence, beyond_the_limit_no_id_is_called_absent_until_the_holder_is
   }
   cluster.run_ms(200);
   for (const uint32_t tag : gets) EXPECT_EQ(cluster.node(1).answer(tag), nullptr);
-  for (const uint32_t tag : gets) EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+  std::multiset<Outcome> outcomes;
+  for (const uint32_t tag : gets) outcomes.insert(await(1, tag).completion.outcome);
+  EXPECT_EQ(outcomes.count(Outcome::kLost), is_kept() ? 2U : 0U) << "those that it has recorded";
+  EXPECT_EQ(outcomes.count(Outcome::kNotFound), is_kept() ? 2U : 4U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Each, WholeSilence,
-                         testing::Values(Retention::kDefault, Retention::kKeep, Retention::kCache));
+INSTANTIATE_TEST_SUITE_P(Each, WholeSilence, testing::Values(Retention::kKeep, Retention::kCache));
 
-// ---- exclusive puts -----------------------------------------------------------------------------
+// ---- puts of one id -----------------------------------------------------------------------------
 
-class WholeExclusive : public WholeLosses {
+class WholeClaims : public WholeLosses {
  protected:
   // The content is that of version `node`.
   uint32_t start_put(uint32_t node, uint32_t id, int32_t timeout_ms = 30'000,
                      uint8_t replicas = 1) {
-    WholeNode& at = cluster.node(node);
-    const AttributesRef attributes(
-        {.retention = replicas > 1 ? Retention::kKeep : Retention::kDefault,
-         .is_exclusive = true,
-         .replicas = replicas});
-    const uint32_t create = at.ask(op::Create{.id = whole_id(id),
-                                              .data_bytes = 100,
-                                              .metadata_bytes = 0,
-                                              .timeout_ms = 0,
-                                              .attributes = attributes});
-    const session::Completion created = at.answer(create)->completion;
-    if (created.outcome != Outcome::kOk) return create;
-    at.fill(created.offset, whole_content(id, 100, node));
-    return at.ask(op::Seal{.ref = {created.slot, created.generation}, .timeout_ms = timeout_ms});
+    return cluster.node(node).begin_put(whole_id(id), whole_content(id, 100, node),
+                                        {.replicas = replicas}, timeout_ms);
   }
-  Outcome put_exclusive(uint32_t node, uint32_t id) {
+  Outcome try_put(uint32_t node, uint32_t id) {
     return await(node, start_put(node, id)).completion.outcome;
   }
 
@@ -633,7 +572,7 @@ class WholeExclusive : public WholeLosses {
   }
 };
 
-TEST_F(WholeExclusive, one_put_wins_and_all_nodes_read_it) {
+TEST_F(WholeClaims, one_put_wins_and_all_nodes_read_it) {
   std::mt19937_64 random(test_seed());
   for (uint32_t id = 0; id < 40 && !HasFailure(); id++) {
     std::vector<uint32_t> nodes{1, 2, 3};
@@ -654,7 +593,7 @@ TEST_F(WholeExclusive, one_put_wins_and_all_nodes_read_it) {
   }
 }
 
-TEST_F(WholeExclusive, a_get_that_waits_on_the_losers_node_reads_the_winner) {
+TEST_F(WholeClaims, a_get_that_waits_on_the_losers_node_reads_the_winner) {
   const uint32_t waiting = start_get(2, 1);
   const uint32_t first = start_put(1, 1);
   cluster.run_ms(1);
@@ -664,26 +603,26 @@ TEST_F(WholeExclusive, a_get_that_waits_on_the_losers_node_reads_the_winner) {
   EXPECT_TRUE(reads(2, waiting, 1, winner));
 }
 
-TEST_F(WholeExclusive, the_id_is_free_after_a_delete_or_the_holders_loss) {
+TEST_F(WholeClaims, the_id_is_free_after_a_delete_or_the_holders_loss) {
   put(3, 1, {});
-  EXPECT_EQ(put_exclusive(1, 1), Outcome::kExists);
+  EXPECT_EQ(try_put(1, 1), Outcome::kExists);
   await(1, cluster.node(1).ask(op::Delete{whole_id(1)}));
   const uint64_t began_ns = cluster.now_ns();
-  EXPECT_EQ(put_exclusive(1, 1), Outcome::kOk);
+  EXPECT_EQ(try_put(1, 1), Outcome::kOk);
   await(1, cluster.node(1).ask(op::Delete{whole_id(1)}));
-  EXPECT_EQ(put_exclusive(2, 1), Outcome::kOk);
+  EXPECT_EQ(try_put(2, 1), Outcome::kOk);
   EXPECT_LE(ms_since(began_ns), 500U);
 
   ASSERT_TRUE(cluster.settle());
   cluster.kill_node(2);
   cluster.run_ms(1500);
   const uint64_t dead_ns = cluster.now_ns();
-  EXPECT_EQ(put_exclusive(3, 1), Outcome::kOk);
+  EXPECT_EQ(try_put(3, 1), Outcome::kOk);
   EXPECT_GE(ms_since(dead_ns), 1000U);
 }
 
 // Node 2 has object 1, and is lost.
-class OverALostPut : public WholeExclusive {
+class OverALostPut : public WholeClaims {
  protected:
   void SetUp() override {
     put(2, 1, kept(), 2);
@@ -710,7 +649,7 @@ TEST_F(OverALostPut, a_put_that_fails_leaves_it) {
 }
 
 // The next leader waits for node 3, which may have the id, until node 2 is back.
-TEST_F(OverALostPut, a_put_supersedes_it_although_it_returns_before_the_second_step) {
+TEST_F(OverALostPut, a_put_supersedes_it_although_it_returns_before_the_report) {
   const uint32_t tag = start_put(1, 1);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(1).holds(whole_id(1)); }));
   cluster.node(3).freeze(true);
@@ -721,7 +660,7 @@ TEST_F(OverALostPut, a_put_supersedes_it_although_it_returns_before_the_second_s
   expect_after_the_return(1);
 }
 
-TEST_F(OverALostPut, a_put_supersedes_it_although_the_leader_dies_before_the_second_step) {
+TEST_F(OverALostPut, a_put_supersedes_it_although_the_leader_dies_before_the_report) {
   const uint32_t tag = start_put(1, 1);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(1).holds(whole_id(1)); }));
   restart_directory();
@@ -729,7 +668,7 @@ TEST_F(OverALostPut, a_put_supersedes_it_although_the_leader_dies_before_the_sec
   expect_after_the_return(1);
 }
 
-TEST_F(WholeExclusive, a_put_without_a_directory_or_a_client_leaves_nothing) {
+TEST_F(WholeClaims, a_put_without_a_directory_or_a_client_leaves_nothing) {
   cluster.freeze_directory(true);
   const FakeClients::Answer answer = await(1, start_put(1, 1, 0));
   EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
@@ -740,7 +679,7 @@ TEST_F(WholeExclusive, a_put_without_a_directory_or_a_client_leaves_nothing) {
   start_put(2, 3);
   cluster.node(2).service.end_session(1);
   cluster.freeze_directory(false);
-  for (const uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(put_exclusive(3, id), Outcome::kOk);
+  for (const uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(try_put(3, id), Outcome::kOk);
   for (const uint32_t node : {1U, 2U}) {
     EXPECT_EQ(cluster.node(node).store.ledger().unsealed.objects, 0U);
     EXPECT_EQ(cluster.node(node).store.ledger().sealed.objects, 0U);

@@ -96,10 +96,10 @@ class Turnover : public testing::Test {
   bool erases(uint32_t at, uint32_t id) {
     return ask(at, op::Delete{whole_id(id)}) == Outcome::kOk;
   }
-  // An exclusive put of the object of node 5 would supersede it.
+  // A put of the object of node 5 would supersede it.
   void expect_no_decision(uint32_t at) {
     cluster_.run_ms(5 * uint64_t{kLossMs});
-    EXPECT_EQ(put(at, 5, {.is_exclusive = true}), Outcome::kUnavailable);
+    EXPECT_EQ(put(at, 5, {}), Outcome::kUnavailable);
     EXPECT_FALSE(erases(at, 99));
   }
 
@@ -121,7 +121,7 @@ TEST_F(Turnover, those_who_stay_outvote_goodbyes_after_the_loss_timeout) {
   EXPECT_FALSE(leader().members().hears_half());
   cluster_.run_ms(2 * uint64_t{kLossMs});
   EXPECT_TRUE(erases(1, 4));
-  EXPECT_EQ(put(2, 20, {.is_exclusive = true}), Outcome::kOk);
+  EXPECT_EQ(put(2, 20, {}), Outcome::kOk);
 
   start({4, 5});
   ASSERT_TRUE(cluster_.settle());

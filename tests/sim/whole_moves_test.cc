@@ -43,9 +43,10 @@ class WholeMoves : public ::testing::Test {
     holder().store.abort(below.ref, 1).value();
     ASSERT_TRUE(cluster_.settle());
   }
-  // A create that needs all free memory.
+  // A create that needs all free memory. It takes that at once, because a replace claims later.
   uint32_t create_in_all_free(uint32_t id) {
-    return holder().ask(op::Create{whole_id(id), holder().store.ledger().free_bytes, 0, 0});
+    return holder().ask(op::Create{whole_id(id), holder().store.ledger().free_bytes, 0, 0,
+                                   AttributesRef({.is_replacing = true})});
   }
   uint32_t get(WholeNode& node, int32_t timeout_ms = kPatienceMs) {
     return node.ask(op::Get{whole_id(kMoved), timeout_ms, 0, false});

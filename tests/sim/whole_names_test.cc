@@ -33,8 +33,10 @@ class WholeNames : public testing::Test {
     EXPECT_TRUE(cluster_.settle());
   }
 
+  // A cache object, so that its end is no loss.
   void put(uint32_t node, const std::string& name) {
-    EXPECT_TRUE(cluster_.node(node).put(object_id_from_name(name), {}, {.name = name}));
+    EXPECT_TRUE(cluster_.node(node).put(object_id_from_name(name), {},
+                                        {.retention = Retention::kCache, .name = name}));
   }
   ListPage page(const ListQuery& query, uint32_t number = 1) {
     WholeNode& node = cluster_.node(number);
@@ -101,16 +103,16 @@ TEST_F(WholeNames, a_listing_waits_for_no_timer) {
 
 TEST_F(WholeNames, a_listing_has_the_put_of_a_slow_node_and_does_not_wait_for_a_stopped_one) {
   const ListQuery query{.is_cluster = true, .prefix = "", .count_max = 9};
-  cluster_.node(2).freeze(true);
   put(2, "slow");
+  cluster_.hold_reports(2, true);
   cluster_.after_step = [this, thaws_ns = cluster_.now_ns() + 100'000'000] {
-    if (cluster_.now_ns() == thaws_ns) cluster_.node(2).freeze(false);
+    if (cluster_.now_ns() == thaws_ns) cluster_.hold_reports(2, false);
   };
   EXPECT_EQ(list(query), Names{"slow"});
   cluster_.node(3).freeze(true);
   const uint64_t began_ns = cluster_.now_ns();
   EXPECT_EQ(list(query), Names{"slow"});
-  EXPECT_LT(cluster_.now_ns() - began_ns, directory::NameService::kFlushTimeoutNs + 20'000'000);
+  EXPECT_LT(cluster_.now_ns() - began_ns, 20'000'000U);
 }
 
 class WholeElectedNames : public WholeNames {
@@ -119,10 +121,10 @@ class WholeElectedNames : public WholeNames {
 };
 
 TEST_F(WholeElectedNames, a_listing_does_without_a_flush_if_no_directory_leads) {
+  put(2, "new");
   cluster_.decisions().is_away = true;
   cluster_.run_ms(10'000);
   ASSERT_FALSE(cluster_.directory_state().is_leading());
-  put(2, "new");
   EXPECT_EQ(list({.is_cluster = true}), Names{"new"});
 }
 
@@ -174,8 +176,10 @@ TEST_F(WholeNames, a_listing_goes_on_after_the_directory_has_rebuilt) {
   query.from = page(query).next;
   cluster_.kill_directory();
   EXPECT_TRUE(page(query).error.contains("does not answer"));
+  cluster_.node(3).freeze(true);
   cluster_.start_directory(0, {.rebuild_grace_ms = 10'000});
   EXPECT_TRUE(page(query).error.contains("rebuilding"));
+  cluster_.node(3).freeze(false);
   EXPECT_EQ(list(query), (Names{"b", "c"}));
 }
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "client/session/hello.hh"
+#include "node/put/put_service.hh"
 #include "node/replicas/node_stop.hh"
 #include "node/replicas/stop_losses.hh"
 #include "node/wiring/node_core.hh"
@@ -102,6 +103,8 @@ inline std::string address_of(uint32_t node) { return "node:" + std::to_string(n
 
 class WholeNode {
  public:
+  static constexpr int32_t kPutTimeoutMs = 30'000;
+
   WholeNode(directory::FakeNetwork& network, FakeFabric& fabric, SourceNode self,
             const WholeNodeOptions& options, const MachineClock& machine, uint64_t seed,
             uint64_t now_ns)
@@ -197,8 +200,9 @@ class WholeNode {
   bool has_ended_connections() const { return stop && stop_stage_ != StopStage::kHandingOn; }
   bool has_stopped() const { return stop_stage_ == StopStage::kStopped; }
 
-  // ---- a client, by default of session 1
-  // ---------------------------------------------------------------- Ends with answer(tag).
+  // ---- a client, by default of session 1 --------------------------------------------------------
+
+  // Ends with answer(tag).
   uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
     has_request_ = true;
@@ -211,25 +215,38 @@ class WholeNode {
     const auto found = clients.answers.find({session, tag});
     return found == clients.answers.end() ? nullptr : &found->second;
   }
-  // False: no room, or it exists.
+  // Steps the cluster until the answer has come. REQUIRES: the node outlives that.
+  const FakeClients::Answer& await(uint32_t tag, SessionId session = 1) {
+    OBJ_CHECK(run_until([&] { return answer(tag, session) != nullptr; }));
+    return *answer(tag, session);
+  }
+  // As an inline put of any size, which waits for no room. Ends with answer(tag).
+  uint32_t begin_put(const ObjectId& id, std::span<const std::byte> data,
+                     const Attributes& attributes = {}, int32_t timeout_ms = kPutTimeoutMs) {
+    const Result<ObjectRef> filled = create_filled(id, data, attributes);
+    if (filled) return ask(op::Seal{*filled, timeout_ms});
+    parts().answer({1, next_tag_}, outcome_of(filled.error()));
+    return next_tag_++;
+  }
+  // The same, and then await(). False: no room, it exists, or the leader has not decided in time.
   bool put(const ObjectId& id, std::span<const std::byte> data, const Attributes& attributes = {}) {
-    const auto created = store.create({.id = id,
-                                       .data_bytes = data.size(),
-                                       .metadata_bytes = 0,
-                                       .creator = 1,
-                                       .attributes = AttributesRef(attributes)});
-    if (!created) return false;
-    std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(created->offset));
-    const auto sealed = store.seal(created->ref, 1);
-    service.gets().on_sealed(*sealed);
-    if (objects.membership.is_closed()) objects.membership.open();
-    return true;
+    return await(begin_put(id, data, attributes)).completion.outcome == session::Outcome::kOk;
+  }
+  // Seals an object at once and without a claim, as if a put had been granted the name just now.
+  // False: no room, or this node has it.
+  bool plant(const ObjectId& id, std::span<const std::byte> data,
+             const Attributes& attributes = {}) {
+    const Result<ObjectRef> filled = create_filled(id, data, attributes);
+    if (filled) service.gets().on_sealed(store.seal(*filled, 1).value());
+    return filled.has_value();
   }
   // Sealed in memory, or in storage.
   bool holds(const ObjectId& id) {
     const auto here = store.describe(id);
     return (here && here->sealed) || (storage && storage->find(id) != nullptr);
   }
+  // The bytes of the next op::PutInline.
+  void stage(std::span<const std::byte> data) { std::ranges::copy(data, staging_.begin()); }
   // What a client writes into what it created.
   void fill(uint64_t offset, std::span<const std::byte> data) {
     std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(offset));
@@ -255,6 +272,19 @@ class WholeNode {
   };
 
   enum class StopStage : uint8_t { kHandingOn, kStoring, kFindingLosses, kLeaving, kStopped };
+
+  Result<ObjectRef> create_filled(const ObjectId& id, std::span<const std::byte> data,
+                                  const Attributes& attributes) {
+    const AttributesRef shared(attributes);
+    parts().put_service->expect(shared);
+    OBJ_TRY(const auto created, store.create({.id = id,
+                                              .data_bytes = data.size(),
+                                              .metadata_bytes = 0,
+                                              .creator = 1,
+                                              .attributes = shared}));
+    fill(created.offset, data);
+    return created.ref;
+  }
 
   // Bytes of the file are valid until the next call.
   std::span<const std::byte> bytes_at(uint64_t offset, uint64_t size_bytes) const {
@@ -360,8 +390,9 @@ class WholeNode {
   RemoteObjects objects;
   std::optional<NodeStop> stop;  // from begin_stop() on
   std::optional<StopLosses> losses;
-  size_t disk_completions_max = SIZE_MAX;  // in one step
-  bool serves_clients = true;              // not amid a handover
+  size_t disk_completions_max = SIZE_MAX;                       // in one step
+  bool serves_clients = true;                                   // not amid a handover
+  std::function<bool(const std::function<bool()>&)> run_until;  // of its cluster
 
  private:
   uint64_t now_ns_ = 0;

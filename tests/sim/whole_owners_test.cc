@@ -110,15 +110,6 @@ TEST_F(Owners, owner_and_administrator_delete_from_any_node_and_all_delete_what_
   EXPECT_FALSE(holds(1, 1) || holds(1, 2) || holds(1, 3));
 }
 
-TEST_F(Owners, a_put_of_the_same_id_on_another_node_gives_no_right_to_delete) {
-  put(kAlice, 1, 7);
-  put(kBob, 2, 7);
-  EXPECT_EQ(remove(kBob, 2, 7), Outcome::kNotOwner);
-  EXPECT_TRUE(holds(1, 7));
-  EXPECT_FALSE(holds(2, 7));
-  EXPECT_EQ(fetch(3, 7), Outcome::kOk);
-}
-
 TEST_F(Owners, an_object_in_storage_keeps_its_owner_while_its_node_is_away_and_afterwards) {
   put(kAlice, 2, 7);
   ASSERT_EQ(call(kAlice, 2, op::Spill{whole_id(7)}), Outcome::kOk);
@@ -136,7 +127,8 @@ TEST_F(Owners, an_object_in_storage_keeps_its_owner_while_its_node_is_away_and_a
 }
 
 TEST_F(Owners, an_object_that_is_not_kept_keeps_its_owner_while_its_node_is_lost) {
-  ASSERT_TRUE(cluster.node(2).put(whole_id(7), whole_content(7, 100), {.owner = kAlice}));
+  ASSERT_TRUE(cluster.node(2).put(whole_id(7), whole_content(7, 100),
+                                  {.retention = Retention::kCache, .owner = kAlice}));
   cluster.run_ms(100);
   cluster.node(2).freeze(true);
   cluster.run_ms(30'000);

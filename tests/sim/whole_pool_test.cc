@@ -29,26 +29,7 @@ class AnyRetention : public testing::TestWithParam<Retention>, protected Site {
  protected:
   const Attributes attributes_{.retention = GetParam()};
 };
-INSTANTIATE_TEST_SUITE_P(Pool, AnyRetention,
-                         testing::Values(Retention::kKeep, Retention::kCache, Retention::kDefault));
-
-TEST_F(Pool, plain_guests_give_way_to_a_drain_and_the_heirs_own_objects_do_not) {
-  start({pooled(), pooled(2 * kRoom)});
-  constexpr uint32_t kOwn = 1000;
-  ASSERT_EQ(fill(2, kOwn, 8, kPlain), 8U);
-  ASSERT_EQ(fill(1, 0, 2 * kRoom + 16, kPlain), 2 * kRoom + 16);
-  cluster.run_ms(500);
-  ASSERT_LT(node(2).store.room().room_for_copies(), kRoom * kBytes / 2);
-  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
-  const uint32_t tag = node(1).ask(op::Drain{session::DrainAction::kWait, -1});
-  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
-  EXPECT_TRUE(holders(2 * kRoom + 15).contains(2));
-  EXPECT_EQ(present(kOwn, 8), 8U);
-  const uint64_t dropped = 2 * kRoom + 16 - on_node(2, 2 * kRoom + 16);
-  EXPECT_GT(dropped, 0U);
-  EXPECT_EQ(node(2).service.gets().evicted_primaries(), dropped);
-  node(2).store.check_invariants();
-}
+INSTANTIATE_TEST_SUITE_P(Pool, AnyRetention, testing::Values(Retention::kKeep, Retention::kCache));
 
 TEST_F(Pool, a_second_put_of_an_id_that_has_moved_fails_until_the_first_is_deleted) {
   start({pooled(1), pooled()});
@@ -60,18 +41,6 @@ TEST_F(Pool, a_second_put_of_an_id_that_has_moved_fails_until_the_first_is_delet
   ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(0)})).completion.outcome, Outcome::kOk);
   EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
   EXPECT_EQ(holders(0), Nodes{1});
-}
-
-TEST_F(Pool, a_second_put_succeeds_while_the_host_is_away_and_leaves_it_the_first) {
-  start({pooled(1), pooled(), pooled(kRoom, PoolMode::kOff)});
-  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
-  await(1, node(1).ask(op::Delete{whole_id(1)}));
-  node(2).cut_off(true);
-  cluster.run_ms(1500);
-  EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
-  node(2).cut_off(false);
-  cluster.run_ms(3000);
-  EXPECT_EQ(holders(0), (Nodes{1, 2}));
 }
 
 TEST_F(Pool, a_new_leader_pools_although_a_member_is_dead) {
@@ -129,7 +98,7 @@ TEST_P(AnyRetention, a_full_table_counts_as_a_full_node) {
 TEST_F(Pool, only_cache_objects_move_ahead_of_need) {
   start({pooled(), pooled(), pooled(), pooled(128)});
   ASSERT_EQ(fill(1, 100, kRoom, kKept), kRoom);
-  ASSERT_EQ(fill(2, 200, kRoom, kPlain), kRoom);
+  ASSERT_EQ(fill(2, 200, kRoom, kKept), kRoom);
   ASSERT_EQ(fill(3, 300, kRoom, kCache), kRoom);
   cluster.run_ms(1000);
   EXPECT_EQ(given(1) + given(2), 0U);
@@ -206,9 +175,9 @@ TEST_F(Pool, a_guest_displaces_nothing_that_is_warmer) {
   EXPECT_EQ(given(1), 0U);
 }
 
-TEST_F(Pool, a_cache_object_displaces_no_plain_one) {
+TEST_F(Pool, a_cache_object_displaces_no_kept_one) {
   start({pooled(), pooled()});
-  ASSERT_EQ(fill(2, 100, kRoom, kPlain), kRoom);
+  ASSERT_EQ(fill(2, 100, kRoom, kKept), kRoom);
   cluster.run_ms(10'000);
   ASSERT_EQ(fill(1, 0, 2 * kRoom, kCache), 2 * kRoom);
   EXPECT_EQ(present(100, kRoom), kRoom);
@@ -236,6 +205,7 @@ TEST_F(Pool, a_create_is_not_hurried_by_a_time_before_its_own) {
   ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
   begin_create(1, 1, kKept);
   const Admission& admission = node(1).parts().admission;
+  ASSERT_TRUE(cluster.run_until([&] { return admission.waiting() > 0; }));
   EXPECT_FALSE(admission.is_hurried(cluster.now_ns() - kMs));
   EXPECT_TRUE(admission.is_hurried(cluster.now_ns() + 2500 * kMs));
 }
@@ -275,27 +245,27 @@ TEST_F(Pool, a_replica_moves_only_to_a_node_and_a_domain_without_one) {
 
 TEST_F(Pool, a_put_without_time_drops_rather_than_waits_behind_others) {
   start({pooled(), pooled(128)});
-  ASSERT_EQ(fill(1, 0, kRoom, kPlain), kRoom);
   hang_pulls_from(1);
-  const uint32_t patient = begin_create(1, 100, kPlain);
+  ASSERT_EQ(fill(1, 0, kRoom, kCache), kRoom);
+  const uint32_t patient = begin_create(1, 100, kCache);
   cluster.run_ms(10);
   ASSERT_EQ(node(1).answer(patient), nullptr);
   timeout_ms = 0;
-  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 101, 1, kPlain), 1U); }), 5U);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 101, 1, kCache), 1U); }), 5U);
 }
 
 TEST_F(Pool, a_host_that_hangs_delays_droppable_puts_once) {
   start({pooled(), pooled(128)});
   hang_pulls_from(1);
   EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 4 * kRoom, kCache), 4 * kRoom); }), 1000U);
-  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 500, 4 * kRoom, kPlain), 4 * kRoom); }), 1000U);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 500, 4 * kRoom, kCache), 4 * kRoom); }), 1000U);
   EXPECT_EQ(pool(1).giver().counters().stalls, 1U);
 }
 
 TEST_F(Pool, a_slow_host_gets_few_guests_while_a_fast_one_has_room) {
   start({pooled(), pooled(200), pooled(400)});
   cluster.fabric.slow_steps[3] = 100;
-  EXPECT_EQ(fill(1, 0, 5 * kRoom, kPlain), 5 * kRoom);
+  EXPECT_EQ(fill(1, 0, 5 * kRoom, kKept), 5 * kRoom);
   EXPECT_EQ(present(0, 5 * kRoom), 5 * kRoom);
   EXPECT_LE(guests(3), 4U);
 }
@@ -305,16 +275,16 @@ TEST_F(Pool, cache_puts_drop_objects_rather_than_run_at_the_rate_of_a_slow_host)
   cluster.fabric.slow_steps[2] = 100;
   EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 8 * kRoom, kCache), 8 * kRoom); }), 3000U);
   EXPECT_GE(guests(2), 5U);
-  EXPECT_EQ(fill(1, 1000, 2 * kRoom, kPlain), 2 * kRoom);
-  EXPECT_EQ(present(1000, 2 * kRoom), 2 * kRoom) << "other objects still wait for their moves";
+  EXPECT_EQ(fill(1, 1000, 2 * kRoom, kKept), 2 * kRoom);
+  EXPECT_EQ(present(1000, 2 * kRoom), 2 * kRoom) << "kept objects still wait for their moves";
 }
 
 TEST_F(Pool, a_put_waits_for_a_host_for_half_of_its_time) {
   start({pooled(), pooled(128)});
-  ASSERT_EQ(fill(1, 0, kRoom, kPlain), kRoom);
   node(2).freeze(true);
+  ASSERT_EQ(fill(1, 0, kRoom, kCache), kRoom);
   timeout_ms = 400;
-  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 100, 1, kPlain), 1U); }), 250U);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 100, 1, kCache), 1U); }), 250U);
 }
 
 TEST_F(Pool, a_kept_put_fails_in_time_and_names_the_host_that_hangs) {
@@ -328,13 +298,6 @@ TEST_F(Pool, a_kept_put_fails_in_time_and_names_the_host_that_hangs) {
   EXPECT_PRED_FORMAT2(IsSubstring, "kept objects", answer.detail);
   EXPECT_PRED_FORMAT2(IsSubstring, "does not fetch them", answer.detail);
   EXPECT_EQ(present(0, kRoom), kRoom);
-}
-
-TEST_F(Pool, puts_do_not_wait_without_a_leader) {
-  start({pooled(), pooled(128)});
-  cluster.kill_directory();
-  cluster.run_ms(100);
-  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 2 * kRoom, kCache), 2 * kRoom); }), 4 * kRoom);
 }
 
 // ---- faults -------------------------------------------------------------------------------------

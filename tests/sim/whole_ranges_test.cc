@@ -711,7 +711,7 @@ TEST_F(Ranges, a_holder_that_only_the_directory_reaches_costs_as_much_as_for_a_g
 TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
   start(kReader);
   start(kHolder);
-  put(kHolder, 1, 1000);
+  put(kHolder, 1, 1000, 0, {.retention = Retention::kCache});
   put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
   ASSERT_TRUE(cluster.settle());
   holder().freeze(true);
@@ -728,7 +728,7 @@ TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
 TEST_F(Ranges, a_client_hears_that_the_last_holder_is_silent) {
   start(kReader);
   start(kHolder);
-  put(kHolder, 1, 1000);
+  put(kHolder, 1, 1000, 0, {.retention = Retention::kCache});
   put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
   ASSERT_TRUE(cluster.settle());
   holder().freeze(true);
@@ -744,7 +744,7 @@ TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
   start(kThird);
   start(kReader);
   put(kHolder, 1, 1000);
-  put(kHolder, 2, 1000);
+  put(kHolder, 2, 1000, 0, {.retention = Retention::kCache});
   WholeNode& third = cluster.node(kThird);
   await(third, third.ask(op::Get{whole_id(1), 1000, 0}));
   cluster.run_ms(100);
@@ -786,8 +786,6 @@ TEST_F(KeptRanges, a_range_of_a_lost_object_fails_when_a_get_does_and_names_the_
     EXPECT_GE(cluster.now_ns(), killed_ns + (kLossMs - 300) * kMs);
     EXPECT_LE(cluster.now_ns(), killed_ns + (kLossMs + 600) * kMs);
   }
-  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ENOTFOUND);
-  flags = OBJ_RANGE_TELL_LOSS;
   EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ELOST);
   EXPECT_EQ(status_of({99, 0, 10}, 5000, false), OBJ_ENOTFOUND);
   in_ms(20, [this] { put(kThird, 1, 500, 1); });
@@ -1254,7 +1252,7 @@ TEST_P(ReusedRanges, bytes_are_of_one_put_while_the_holder_reuses_its_memory) {
     if (random() % 6 == 0) holder().ask(op::Delete{whole_id(id)});
     if (holder().holds(whole_id(id))) return;
     auto bytes = content(id, kBytes, static_cast<uint32_t>(puts[id].size()));
-    if (holder().put(whole_id(id), bytes)) puts[id].push_back(std::move(bytes));
+    if (holder().plant(whole_id(id), bytes)) puts[id].push_back(std::move(bytes));
   };
   for (uint32_t round = 0; round < 100; round++) {
     std::vector<Wanted> wanted;

@@ -32,13 +32,6 @@ Attributes replacing(uint8_t replicas = 1, bool is_durable = false) {
   return attributes;
 }
 
-Attributes exclusive() {
-  Attributes attributes;
-  attributes.retention = Retention::kKeep;
-  attributes.is_exclusive = true;
-  return attributes;
-}
-
 PutTerms only_version(Version version) { return {version, PutTerms::kIfVersion}; }
 
 // An object's content is one number.
@@ -57,6 +50,9 @@ session::VersionedPresence found_by(WholeNode& node, uint32_t tag) {
 // Returns the tag of the request whose answer ends the put.
 uint32_t start_put(WholeNode& node, uint32_t id, uint32_t number, const Attributes& attributes,
                    PutTerms terms = {}, int32_t timeout_ms = kTimeoutMs) {
+  if (!attributes.is_replacing)
+    return node.begin_put(whole_id(id), std::as_bytes(std::span(&number, 1)), attributes,
+                          timeout_ms);
   const uint32_t tag =
       node.ask(op::Create{whole_id(id), sizeof number, 0, 0, AttributesRef(attributes)});
   if (node.answer(tag) == nullptr || node.answer(tag)->completion.outcome != Outcome::kOk)
@@ -188,11 +184,11 @@ TEST_F(Replace, it_removes_a_put_whose_report_is_on_its_way_and_whose_clock_is_a
   start_and_settle({1, 2});
   node(2).store.clock().observe(node(2).store.clock().now() + 3600'000'000'000);
   const uint32_t old = 1;
-  node(2).freeze(true);
   ASSERT_TRUE(node(2).put(whole_id(1), std::as_bytes(std::span(&old, 1))));
+  cluster.hold_reports(2, true);
   const uint32_t tag = start_put(node(1), 1, 2, replacing());
   cluster.run_ms(100);
-  node(2).freeze(false);
+  cluster.hold_reports(2, false);
   ASSERT_EQ(await(1, tag), Outcome::kOk) << why;
   expect_everywhere(2);
 }
@@ -433,7 +429,7 @@ TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_me
 }
 
 TEST_F(Staged, so_does_the_writer) {
-  ASSERT_EQ(await(2, start_put(node(2), 2, 1, exclusive())), Outcome::kOk);
+  ASSERT_EQ(await(2, start_put(node(2), 2, 1, {})), Outcome::kOk);
   ASSERT_EQ(await(1, node(1).ask(get_if_exists(2, 1))), Outcome::kOk);  // which dials node 2
   commit_unheard({1});
   cluster.network.set_dropping("directory:1", address_of(1), true);
@@ -527,7 +523,7 @@ TEST_F(Staged, a_stop_waits_for_it) {
 }
 
 TEST_F(Staged, a_drain_waits_for_it) {
-  node(2).objects.replication.start_drain(false, cluster.now_ns());
+  node(2).objects.replication.start_drain(cluster.now_ns());
   cluster.run_ms(3000);
   EXPECT_EQ(node(2).objects.replication.drainer().status().stage, DrainStatus::Stage::kRunning);
   cancel();
@@ -581,95 +577,14 @@ TEST_F(Replace, the_leader_removes_the_older_put_if_the_writer_dies_after_its_re
   expect_everywhere(2);
 }
 
-TEST_F(Replace, a_comparison_that_fails_on_a_hidden_put_hides_it_until_it_is_the_only_one) {
-  options[1].disk = nullptr;
-  start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
-  Attributes kept;
-  kept.retention = Retention::kKeep;
-  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
-  EXPECT_EQ(put(2, 3, replacing(), only_version(version(2))), Outcome::kExists);
-  cluster.run_ms(1000);
-  EXPECT_EQ(version(2), version(1));
-  EXPECT_TRUE(node(2).service.parts().puts.withheld(whole_id(1)));
-  cluster.kill_node(1);
-  cluster.run_ms(15'000);
-  EXPECT_EQ(read(2), 2U) << why;
-}
-
-TEST_F(Replace, a_node_that_hides_a_newer_put_takes_no_replica_that_its_restart_would_remove) {
-  start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1, {.retention = Retention::kKeep, .replicas = 2, .is_durable = true}),
-            Outcome::kOk)
-      << why;
-  start_and_settle({3});
-  Attributes kept;
-  kept.retention = Retention::kKeep;
-  ASSERT_EQ(put(3, 2, kept), Outcome::kOk);
-  ASSERT_EQ(put(3, 3, replacing(), only_version(version(3))), Outcome::kExists);
-  cluster.kill_node(2);
-  cluster.run_ms(25'000);
-  start_and_settle({4});
-  EXPECT_TRUE(
-      cluster.run_until([&] { return node(4).storage->find(whole_id(1)) != nullptr; }, 30'000));
-  EXPECT_EQ(node(3).storage->find(whole_id(1)), nullptr);
-}
-
-TEST_F(Replace, a_failed_put_does_not_make_a_silent_nodes_other_put_absent) {
-  start_and_settle({1, 2, 3, 4});
-  cluster.run_ms(3000);
-  Attributes kept;
-  kept.retention = Retention::kKeep;
-  Attributes demanding = kept;
-  demanding.replicas = 4;
-  const uint32_t failing = start_put(node(3), 1, 1, demanding, {}, 4000);
-  cluster.step();  // so it has the lower version, and hides the other put
-  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
-  cluster.run_ms(200);
-  node(2).freeze(true);
-  ASSERT_NE(await(3, failing), Outcome::kOk);
-  cluster.run_ms(100);
-  EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
-}
-
-TEST_F(Replace, a_put_that_outlives_a_holder_does_not_make_a_silent_nodes_other_put_absent) {
-  start_and_settle({1, 3});
-  Attributes kept;
-  kept.retention = Retention::kKeep;
-  Attributes expiring = kept;
-  expiring.replicas = 2;
-  expiring.ttl_ms = 7000;
-  ASSERT_EQ(put(3, 1, expiring), Outcome::kOk) << why;
-  start_and_settle({2, 4});
-  cluster.run_ms(3000);
-  ASSERT_EQ(put(2, 2, kept), Outcome::kOk);
-  for (const uint32_t silent : {2U, 3U}) {
-    cluster.run_ms(200);
-    node(silent).freeze(true);
-  }
-  cluster.run_ms(4000);  // the first put expires
-  EXPECT_EQ(await(1, node(1).ask(get_if_exists(1))), Outcome::kTimeout) << why;
-}
-
-TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_ticket_has_brought) {
-  start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
-  const Version first = version(3);
-  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
-  ASSERT_EQ(read(3, 2), 7U);
-  EXPECT_EQ(put(3, 8, replacing(), only_version(first)), Outcome::kExists);
-  cluster.run_ms(500);
-  EXPECT_EQ(read(3), 1U) << why;
-}
-
 // Only the promoted copy on node 2 shows the put of node 1, whose report is late. Each case has its
 // own cluster, because a node that has looked for the id before would get the order anyway.
 class PromotedCopy : public Replace {
  protected:
   void SetUp() override {
     start_and_settle({1, 2, 3});
-    mute(1, true);
     ASSERT_EQ(put(1, 7, {}), Outcome::kOk);
+    mute(1, true);
     ASSERT_EQ(read(2, 1), 7U);
     ASSERT_TRUE(cluster.run_until(
         [&] { return node(2).store.look_up(whole_id(1))->placement.role == CopyRole::kPrimary; }));
@@ -698,36 +613,12 @@ TEST_F(PromotedCopy, a_replace_waits_for_the_put) {
   expect_to_wait_for_the_put(3, start_put(node(3), 1, 8, replacing()), 8);
 }
 
-TEST_F(Replace, a_delete_that_waits_for_a_flush_spares_the_put_for_which_it_has_made_room) {
-  start_and_settle({1, 2, 3});
-  const auto moved = node(1).store.create({.id = whole_id(1),
-                                           .data_bytes = sizeof(uint32_t),
-                                           .metadata_bytes = 0,
-                                           .creator = kDaemonSession,
-                                           .origin = 5,
-                                           .version = node(1).store.clock().stamp()});
-  ASSERT_TRUE(node(1).store.seal(moved->ref, kDaemonSession));
-  cluster.run_ms(50);
-  node(2).freeze(true);
-  const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
-  cluster.run_ms(50);
-  const uint32_t next = start_put(node(3), 1, 2, exclusive());
-  cluster.run_ms(100);
-  ASSERT_EQ(node(1).answer(removal), nullptr);
-  node(2).freeze(false);
-  ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
-  ASSERT_EQ(await(3, next), Outcome::kOk) << why;
-  expect_everywhere(2);
-}
-
 TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bystander) {
   start_and_settle({1, 2, 3});
   for (const Attributes& attributes : {replacing(), replacing(2)}) {
     ASSERT_EQ(put(1, 1, attributes), Outcome::kOk) << why;
     SCOPED_TRACE(int{attributes.replicas});
     const uint32_t bystander = node(2).holds(whole_id(1)) ? 3 : 2;
-    // A flush asks only a node that has made a plain put.
-    ASSERT_TRUE(node(bystander).put(whole_id(10 + attributes.replicas), whole_content(1, 8), {}));
     cluster.run_ms(100);
     node(bystander).freeze(true);
     const uint32_t step = start_put(node(1), 1, 2, replacing(), only_version(version(1)));
@@ -754,17 +645,17 @@ TEST(ReplaceBesideAJoin, no_put_is_refused_for_a_deleted_one_that_the_returning_
     site.cluster.run_ms(run % 30 * 2);
     ASSERT_EQ(site.await(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
     const Outcome outcome =
-        run % 2 == 0 ? site.put(1, 2, exclusive()) : site.put(1, 2, replacing(), only_version(0));
+        run % 2 == 0 ? site.put(1, 2, {}) : site.put(1, 2, replacing(), only_version(0));
     ASSERT_EQ(outcome, Outcome::kOk) << "run " << run << ": " << site.why;
   }
 }
 
-TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
+TEST_F(Replace, a_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one) {
   start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
   cut_off(3, true);
   cluster.run_ms(25'000);
-  Attributes durable = exclusive();
+  Attributes durable;
   durable.is_durable = true;
   start_put(node(2), 1, 2, durable);
   ASSERT_TRUE(cluster.run_until([&] { return !disks[2].records.empty(); }));
@@ -776,174 +667,6 @@ TEST_F(Replace, an_exclusive_put_whose_writer_dies_before_its_answer_supersedes_
   start_and_settle({2});
   cluster.run_ms(1000);
   expect_everywhere(2);
-}
-
-TEST_F(Replace, a_failed_put_leaves_another_one_with_the_same_version) {
-  start_and_settle({1, 2, 3});
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 4;
-  const uint32_t failing = start_put(node(1), 1, 1, replicated);
-  const Version shared = node(1).store.look_up(whole_id(1))->placement.version;
-  const uint32_t number = 2;
-  const auto other = node(2).store.create({.id = whole_id(1),
-                                           .data_bytes = sizeof number,
-                                           .metadata_bytes = 0,
-                                           .creator = kDaemonSession,
-                                           .version = shared});
-  node(2).fill(other->offset, std::as_bytes(std::span(&number, 1)));
-  ASSERT_TRUE(node(2).store.seal(other->ref, kDaemonSession));
-  ASSERT_NE(await(1, failing), Outcome::kOk);
-  expect_everywhere(2);
-}
-
-TEST_F(Replace, a_replicated_put_that_an_older_one_hides_is_repaired) {
-  start_and_settle({1, 2, 3, 4});
-  cut_off(1, true);
-  cluster.run_ms(2000);
-  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 2;
-  replicated.is_durable = true;
-  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.settle());
-  const uint32_t heir = node(3).holds(whole_id(1)) ? 4 : 3;
-  cluster.kill_node(7 - heir);
-  ASSERT_TRUE(
-      cluster.run_until([&] { return node(heir).storage->find(whole_id(1)) != nullptr; }, 20'000));
-  EXPECT_EQ(read(heir), 2U);
-  EXPECT_EQ(read(1), 1U);
-}
-
-// A staged replica of the hidden put would be written, and then dropped for the other one.
-class TwoRepairs : public Replace {
- protected:
-  // Node 1 has the last copy of the shown put. Node 3 has that of the hidden put, once 4 is lost.
-  TwoRepairs() {
-    Attributes replicated;
-    replicated.retention = Retention::kKeep;
-    replicated.replicas = 2;
-    start_and_settle({1, 2});
-    EXPECT_EQ(put(1, 1, replicated), Outcome::kOk) << why;
-    start_and_settle({3, 4});
-    cut_off(1, true);
-    cluster.kill_node(2);
-    cluster.run_ms(12'000);
-    EXPECT_EQ(put(3, 2, replicated), Outcome::kOk) << why;
-    cut_off(1, false);
-    EXPECT_TRUE(cluster.settle());
-    cluster.kill_node(4);
-  }
-
-  bool node_2_takes_both() {
-    Replication& taker = node(2).objects.replication;
-    return cluster.run_until(
-        [&] { return taker.commits().is_repairing(whole_id(1)) && taker.keeper().is_fetching(); },
-        20'000);
-  }
-};
-
-TEST_F(TwoRepairs, that_are_due_do_not_both_copy_to_a_new_node) {
-  cluster.run_ms(12'000);
-  start(2);
-  EXPECT_FALSE(node_2_takes_both());
-  EXPECT_TRUE(node(2).holds(whole_id(1)));
-}
-
-TEST_F(TwoRepairs, do_not_both_copy_to_a_node_that_is_still_pulling) {
-  node(1).freeze_reads(true);
-  start(2);
-  EXPECT_FALSE(node_2_takes_both());
-  node(1).freeze_reads(false);
-  EXPECT_TRUE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }));
-}
-
-TEST_F(Replace, the_repair_of_a_hidden_put_keeps_its_copy_although_nodes_are_too_few) {
-  start_and_settle({1, 2, 3, 4});
-  cut_off(1, true);
-  cluster.run_ms(2000);
-  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 3;
-  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.settle());
-  for (const uint32_t lost : {3U, 4U}) cluster.kill_node(lost);
-  cluster.start_node(5, {});
-  EXPECT_TRUE(cluster.run_until([&] { return node(5).holds(whole_id(1)); }, 30'000));
-  EXPECT_EQ(read(5), 2U);
-}
-
-TEST_F(Replace, a_repair_that_ends_leaves_the_replicas_that_were_made_in_the_usual_way) {
-  options[3].disk = nullptr;
-  start_and_settle({1, 2, 3, 4});
-  cut_off(1, true);
-  cluster.run_ms(2000);
-  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
-  Attributes replicated;
-  replicated.retention = Retention::kKeep;
-  replicated.replicas = 3;
-  ASSERT_EQ(put(2, 2, replicated), Outcome::kOk) << why;
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.settle());
-  cluster.kill_node(4);
-  cluster.run_ms(12'000);
-  start(3);
-  ASSERT_TRUE(cluster.run_until([&] { return has_staged(3); }, 20'000));
-  node(1).service.parts().deleter->delete_here(whole_id(1),
-                                               ObjectDeleter::Scope::kMemoryAndStorage);
-  const auto is_whole = [&] { return node(1).holds(whole_id(1)) && node(3).holds(whole_id(1)); };
-  ASSERT_TRUE(cluster.run_until(is_whole, 20'000));
-  EXPECT_FALSE(cluster.run_until([&] { return !is_whole(); }, 5000));
-  expect_everywhere(2);
-}
-
-TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_followed_its_lookup) {
-  start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
-  const Version first = version(2);
-  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
-  ASSERT_EQ(read(2), 7U);
-  EXPECT_EQ(put(2, 8, replacing(), only_version(first)), Outcome::kExists);
-  cluster.run_ms(500);
-  EXPECT_EQ(version(2), first);
-  EXPECT_EQ(put(2, 2, replacing(), only_version(first)), Outcome::kOk) << why;
-  expect_everywhere(2);
-}
-
-TEST_F(Replace, nor_does_it_if_another_comparison_hides_that_put_while_it_waits_in_line) {
-  start_and_settle({1, 2});
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
-  const Version first = version(2);
-  ASSERT_EQ(put(2, 7, {}), Outcome::kOk);
-  ASSERT_EQ(read(2), 7U);
-  const uint32_t hiding = start_put(node(2), 1, 9, replacing(), only_version(version(2)));
-  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(first));
-  EXPECT_EQ(await(2, hiding), Outcome::kExists);
-  EXPECT_EQ(await(2, step), Outcome::kExists);
-  EXPECT_EQ(read(1), 1U);
-}
-
-// The leader does not know all that such a node has, and so tells it of each exclusive put.
-TEST_F(Replace, an_exclusive_put_leaves_a_racing_put_on_a_node_that_withholds_another_object) {
-  start_and_settle({1, 2});
-  ASSERT_EQ(await(1, start_put(node(1), 2, 1, exclusive())), Outcome::kOk);
-  ASSERT_EQ(await(2, start_put(node(2), 2, 2, {})), Outcome::kOk);
-  ASSERT_EQ(await(2, start_put(node(2), 2, 3, replacing(), only_version(version(2, 2)))),
-            Outcome::kExists);
-  cluster.run_ms(500);
-  ASSERT_EQ(node(2).objects.membership.review().withheld(), 1U);
-  const uint32_t winner = start_put(node(1), 1, 1, exclusive());
-  cluster.step();
-  const uint32_t racing = start_put(node(2), 1, 7, {});
-  ASSERT_EQ(await(1, winner), Outcome::kOk) << why;
-  ASSERT_EQ(await(2, racing), Outcome::kOk) << why;
-  cluster.run_ms(500);
-  EXPECT_EQ(read(1), 1U);
-  EXPECT_EQ(read(2), 7U);
 }
 
 TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value) {
@@ -1035,7 +758,7 @@ class RepeatedDelete : public Replace {
     cluster.network.set_dropping("directory:1", address_of(1), true);
     removal_ = node(1).ask(op::Delete{whole_id(1)});
     cluster.run_ms(50);
-    ASSERT_EQ(put(3, 2, exclusive()), Outcome::kOk) << why;
+    ASSERT_EQ(put(3, 2, {}), Outcome::kOk) << why;
     cut_off(1, true);
     cut_off(3, true);
     cluster.start_directory();
@@ -1076,39 +799,15 @@ TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_is_joining_again) {
   expect_everywhere(2);
 }
 
-TEST_F(RepeatedDelete, has_an_unknown_outcome_if_the_spared_put_shows_before_its_end) {
-  const auto has_copy = [&] {
-    return !cluster.directory_state().describe(whole_id(1)).copies.empty();
-  };
-  const directory::Members& members = cluster.directory_state().members();
-  ASSERT_TRUE(cluster.run_until([&] { return members.is_absent(3); }));
-  ASSERT_EQ(put(4, 3, {}), Outcome::kOk) << why;
-  ASSERT_TRUE(cluster.run_until(has_copy));
-  cut_off(3, false);
-  ASSERT_TRUE(cluster.run_until([&] { return members.find(3)->is_linked(); }));
-  node(3).freeze(true);
-  cut_off(1, false);
-  ASSERT_TRUE(cluster.run_until([&] { return members.find(1)->is_linked(); }));
-  node(4).freeze(true);  // the delete waits for this holder
-  ASSERT_TRUE(cluster.run_until([&] { return !has_copy(); }));
-  node(3).freeze(false);
-  ASSERT_TRUE(cluster.run_until(has_copy));
-  ASSERT_EQ(node(1).answer(removal_), nullptr);
-  node(4).freeze(false);
-  EXPECT_EQ(await(1, removal_), Outcome::kUnavailable);
-  EXPECT_TRUE(is_unknown);
-  expect_everywhere(2);
-}
-
 TEST_F(Replace, no_put_takes_an_id_whose_delete_still_waits_for_a_holder) {
   start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
   ASSERT_EQ(read(3), 1U);
   cluster.run_ms(3000);
   node(3).freeze(true);
   const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
   cluster.run_ms(50);
-  const uint32_t tag = start_put(node(2), 1, 2, exclusive());
+  const uint32_t tag = start_put(node(2), 1, 2, {});
   cluster.run_ms(300);
   EXPECT_EQ(node(2).answer(tag), nullptr);
   node(3).freeze(false);
@@ -1135,14 +834,14 @@ TEST_F(Replace, a_delete_ends_a_pull_by_ticket_from_a_holder_that_falls_absent) 
 // The absence of node 4 needs a flush, which waits for the frozen node.
 TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_room_for) {
   start_and_settle({1, 2, 3, 4});
-  ASSERT_EQ(put(1, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
   cluster.run_ms(3000);  // no directory is rebuilding any more
   node(3).freeze(true);
   cut_off(4, true);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.directory_state().members().is_absent(4); }));
   const uint32_t removal = node(1).ask(op::Delete{whole_id(1)});
   cluster.run_ms(50);
-  ASSERT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
+  ASSERT_EQ(put(2, 2, {}), Outcome::kOk) << why;
   ASSERT_EQ(await(1, removal), Outcome::kOk) << why;
   node(3).freeze(false);
   cut_off(4, false);
@@ -1152,16 +851,16 @@ TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_roo
 
 TEST_F(Replace, no_put_takes_an_id_that_a_delete_has_freed_only_in_the_leaders_memory) {
   start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
   cut_off(3, true);
   cluster.run_ms(2000);
   cluster.decisions(0).write_failure = "the disk is full";
   ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kUnavailable);
-  EXPECT_EQ(put(2, 2, exclusive()), Outcome::kUnavailable);
+  EXPECT_EQ(put(2, 2, {}), Outcome::kUnavailable);
   EXPECT_EQ(put(2, 2, replacing(), only_version(0)), Outcome::kUnavailable);
   EXPECT_FALSE(is_unknown);
   cluster.decisions(0).write_failure = "";
-  EXPECT_EQ(put(2, 2, exclusive()), Outcome::kOk) << why;
+  EXPECT_EQ(put(2, 2, {}), Outcome::kOk) << why;
 }
 
 // If the commit failed, the next leader would remove the old value for the record, and then that.
@@ -1218,15 +917,15 @@ TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_su
   expect_everywhere(3);
 }
 
-TEST_F(Replace, an_exclusive_put_supersedes_what_lost_nodes_have_read_from_each_other) {
+TEST_F(Replace, a_put_supersedes_what_lost_nodes_have_read_from_each_other) {
   options[4].warm_connections = 4;
   start_and_settle({1, 2, 3, 4});
-  ASSERT_EQ(put(3, 1, exclusive()), Outcome::kOk);
+  ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
   cluster.run_ms(2000);
   for (const uint32_t at : {3U, 4U}) cut_off(at, true);
   cluster.run_ms(15'000);
   ASSERT_EQ(read(4, 3), 1U) << why;
-  ASSERT_EQ(put(1, 2, exclusive()), Outcome::kOk) << why;
+  ASSERT_EQ(put(1, 2, {}), Outcome::kOk) << why;
   cut_off(3, false);
   cluster.run_ms(3000);
   cut_off(4, false);
@@ -1234,11 +933,11 @@ TEST_F(Replace, an_exclusive_put_supersedes_what_lost_nodes_have_read_from_each_
   expect_everywhere(2);
 }
 
-TEST_F(Replace, an_exclusive_put_supersedes_either_lost_holder_that_returns_meanwhile) {
+TEST_F(Replace, a_put_supersedes_either_lost_holder_that_returns_meanwhile) {
   for (const uint32_t returning : {3U, 4U}) {
     Site site;
     site.start_and_settle({3, 4});
-    Attributes attributes = exclusive();
+    Attributes attributes;
     attributes.replicas = 2;
     ASSERT_EQ(site.put(3, 1, attributes), Outcome::kOk);
     site.start_and_settle({1, 2});
@@ -1280,40 +979,9 @@ TEST_F(Replace, the_id_is_not_absent_while_only_a_silent_holder_has_the_committe
   EXPECT_EQ(read(2), 2U) << why;
 }
 
-TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_committed_one_will_hide) {
-  start_and_settle({1, 3});
-  const uint32_t tag = start_put(node(3), 1, 2, replacing(2), only_version(0), 30'000);
-  cluster.decisions(0).commit_delay_ns = 100'000'000;
-  ASSERT_TRUE(cluster.run_until([&] { return has_staged(1); }));
-  cluster.run_ms(50);
-  for (const uint32_t holder : {1U, 3U}) node(holder).freeze(true);
-  for (const uint32_t other : {2U, 4U, 5U}) cluster.start_node(other, {});
-  cluster.run_ms(2'000);
-  ASSERT_EQ(put(2, 7, {}), Outcome::kOk) << why;
-  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(version(2)), 30'000);
-  cluster.run_ms(1'000);
-  for (const uint32_t holder : {1U, 3U}) node(holder).freeze(false);
-  EXPECT_EQ(await(2, step), Outcome::kExists) << why;
-  await(3, tag);
-  EXPECT_EQ(read(4), 2U) << why;
-}
-
-TEST_F(Replace, a_step_does_not_build_on_a_plain_put_that_a_silent_holder_will_hide) {
-  start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(1, 2), Outcome::kOk) << why;
-  node(1).freeze(true);
-  cluster.run_ms(1'500);
-  ASSERT_EQ(put(2, 7, {}), Outcome::kOk) << why;
-  const uint32_t step = start_put(node(2), 1, 8, replacing(), only_version(version(2)), 30'000);
-  cluster.run_ms(500);
-  node(1).freeze(false);
-  EXPECT_EQ(await(2, step), Outcome::kExists) << why;
-  EXPECT_EQ(read(3), 2U) << why;
-}
-
 TEST_F(Replace, a_delete_is_stored_for_a_replica_that_was_never_reported) {
   start_and_settle({1, 2, 3, 4});
-  Attributes replicated = exclusive();
+  Attributes replicated;
   replicated.replicas = 3;
   const uint32_t tag = start_put(node(1), 1, 1, replicated, {}, 30'000);
   uint32_t silent = 0;
@@ -1363,7 +1031,8 @@ TEST_F(Replace, its_room_is_not_made_by_evicting_the_old_value) {
   options[1].disk = nullptr;
   start_and_settle({1});
   const std::vector<std::byte> quarter(options[1].arena_bytes / 4);
-  for (uint32_t id = 1; id <= 4; id++) ASSERT_TRUE(node(1).put(whole_id(id), quarter));
+  for (uint32_t id = 1; id <= 4; id++)
+    ASSERT_TRUE(node(1).put(whole_id(id), quarter, {.retention = Retention::kCache}));
   const op::Create create{whole_id(1), quarter.size(), 0, kTimeoutMs, AttributesRef(replacing())};
   ASSERT_EQ(await(1, node(1).ask(create)), Outcome::kOk);
   EXPECT_TRUE(node(1).holds(whole_id(1)));
@@ -1382,23 +1051,11 @@ TEST_F(Replace, those_of_one_node_take_effect_in_their_order) {
   expect_everywhere(4);
 }
 
-TEST_F(Replace, a_visible_or_exclusive_put_is_in_the_directory_when_it_returns) {
-  start_and_settle({1});
-  Attributes exclusive;
-  exclusive.is_exclusive = true;
-  for (uint32_t id = 1; id <= 4; id++) {
-    const uint32_t tag = id % 2 == 0 ? start_put(node(1), id, id, exclusive)
-                                     : start_put(node(1), id, id, {}, {0, PutTerms::kVisible});
-    ASSERT_EQ(await(1, tag), Outcome::kOk);
-    EXPECT_FALSE(cluster.directory_state().describe(whole_id(id)).copies.empty()) << id;
-  }
-}
-
-TEST_F(Replace, a_put_that_cannot_become_visible_fails_and_stores_nothing) {
+TEST_F(Replace, a_put_without_a_leader_fails_and_stores_nothing) {
   start_and_settle({1});
   cluster.kill_directory();
-  EXPECT_EQ(put(1, 1, {}, {0, PutTerms::kVisible}), Outcome::kUnavailable);
-  EXPECT_NE(why.find("other nodes cannot find it"), std::string::npos) << why;
+  EXPECT_EQ(put(1, 1, {}), Outcome::kUnavailable);
+  EXPECT_NE(why.find("stored nothing"), std::string::npos) << why;
   EXPECT_FALSE(node(1).holds(whole_id(1)));
 }
 

@@ -22,6 +22,7 @@ using session::Outcome;
 constexpr uint32_t kLossMs = 3000;
 constexpr uint32_t kNodesMax = 5;
 constexpr size_t kBytes = 8192;  // an arena has room for eight
+const Attributes kCache{.retention = Retention::kCache};
 
 // A cluster, and what a client does with it.
 class Site {
@@ -66,8 +67,8 @@ class Site {
   Outcome put(uint32_t number, uint32_t id, const Attributes& attributes = {}) {
     return outcome(number, begin_put(number, id, attributes));
   }
-  uint32_t begin_drain(uint32_t number, DrainAction start = DrainAction::kStart) {
-    node(number).ask(op::Drain{start, 0});
+  uint32_t begin_drain(uint32_t number) {
+    node(number).ask(op::Drain{DrainAction::kStart, 0});
     return node(number).ask(op::Drain{DrainAction::kWait, -1});
   }
   Outcome drain(uint32_t number) { return outcome(number, begin_drain(number)); }
@@ -142,7 +143,7 @@ TEST_F(Replicas, a_put_returns_when_its_copies_are_kept_and_waits_for_no_timer) 
   ASSERT_EQ(put(1, 1, kept(3)), Outcome::kOk);
   EXPECT_LT(cluster.now_ns() - began_ns, 500'000u);
   EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
-  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
   EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
 }
 
@@ -173,8 +174,10 @@ TEST_F(Replicas, a_failed_put_leaves_nothing_behind) {
 // Else the reconciler repairs its copies if the node reaches the leader between two requests.
 TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
   start(2);
+  const uint32_t tag = begin_put(1, 1, kept(3));
+  ASSERT_TRUE(node(1).holds(whole_id(1)));
   cluster.kill_directory();
-  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kUnavailable);
+  ASSERT_EQ(outcome(1, tag), Outcome::kUnavailable);
   const DeleteAgent& deletes = node(1).objects.deletes;
   for (int repeats = 0; repeats < 3; repeats++) {
     if (!cluster.run_until([&] { return !deletes.has_open(); }, 6'000)) continue;
@@ -188,22 +191,6 @@ TEST_F(Replicas, a_failed_put_spares_an_earlier_put_of_its_id) {
   cluster.run_ms(100);
   EXPECT_EQ(outcome(1, begin_put(1, 1, kept(2), kBytes, 1)), Outcome::kExists);
   EXPECT_TRUE(reads(1, 1));
-}
-
-TEST_F(Replicas, a_failed_put_spares_a_later_put_and_one_whose_holder_is_silent) {
-  start(3);
-  ASSERT_EQ(put(3, 2), Outcome::kOk);
-  const uint32_t earlier = begin_put(1, 1, kept(4), kBytes, 1);
-  cluster.run_ms(100);
-  ASSERT_EQ(put(2, 1), Outcome::kOk);
-  node(3).freeze(true);
-  cluster.run_ms(2000);
-  EXPECT_EQ(outcome(1, begin_put(1, 2, kept(3), kBytes, 1)), Outcome::kUnavailable);
-  EXPECT_EQ(outcome(1, earlier), Outcome::kUnavailable);
-  node(3).freeze(false);
-  cluster.run_ms(3000);
-  for (uint32_t number = 1; number <= 3; number++)
-    EXPECT_TRUE(reads(number, 1) && reads(number, 2));
 }
 
 TEST(RacingPuts, one_succeeds_with_all_its_copies) {
@@ -287,9 +274,9 @@ TEST_F(Replicas, the_summary_is_partial_until_a_new_directory_has_counted) {
   EXPECT_EQ(node(2).objects.replication.summary(), replication::Summary{});
 }
 
-TEST_F(Replicas, a_put_replaces_plain_objects_and_a_frozen_target) {
+TEST_F(Replicas, a_put_replaces_cache_objects_and_a_frozen_target) {
   start(3);
-  for (uint32_t id = 100; id < 108; id++) ASSERT_EQ(put(3, id), Outcome::kOk);
+  for (uint32_t id = 100; id < 108; id++) ASSERT_EQ(put(3, id, kCache), Outcome::kOk);
   cluster.run_ms(500);
   node(2).freeze(true);
   ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
@@ -401,7 +388,7 @@ TEST(StandbyDirectory, does_not_take_a_delete_for_a_loss) {
   site.cluster.kill_directory(0);
   ASSERT_TRUE(site.reads(2, 2));
   EXPECT_EQ(site.outcome(2, site.node(2).ask(op::Get{whole_id(1), 500, 0, false})),
-            Outcome::kNotFound);
+            Outcome::kTimeout);
 }
 
 TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
@@ -426,7 +413,7 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
   const auto survives = [&](uint64_t age_ns) {
     const uint64_t stamp_ns = parts.timers.now_ns() - age_ns;
     node(1).objects.replication.keeper().on_order(
-        replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns});
+        replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, stamp_ns});
     return !is_nowhere(1);
   };
   EXPECT_TRUE(survives(replication::kReleaseValidNs));
@@ -437,15 +424,15 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
 
 using Durable = Replicas;
 
-TEST_F(Durable, one_copy_needs_storage_but_no_directory) {
+TEST_F(Durable, one_copy_needs_storage_and_no_directory_after_its_grant) {
   start_with_disk(1);
   cluster.start_node(2);
   const auto refused = await(2, begin_put(2, 1, durable(1)));
   EXPECT_EQ(refused.completion.outcome, Outcome::kUnavailable);
   EXPECT_TRUE(refused.detail.contains("spill_directory")) << refused.detail;
-  cluster.kill_directory();
   node(1).disk_completions_max = 0;
   const uint32_t tag = begin_put(1, 1, durable(1));
+  cluster.kill_directory();
   cluster.run_ms(1000);
   ASSERT_EQ(node(1).answer(tag), nullptr);
   node(1).disk_completions_max = SIZE_MAX;
@@ -539,7 +526,7 @@ TEST_F(Drain, hands_over_memory_and_storage_of_every_retention) {
   cluster.start_node(1, {.disk = &disks[1]});
   cluster.start_node(2, {.disk = &disks[2]});
   for (uint32_t id = 0; id < 30; id++) {
-    ASSERT_EQ(put(1, id, {.retention = static_cast<Retention>(id % 3)}), Outcome::kOk);
+    ASSERT_EQ(put(1, id, {.retention = static_cast<Retention>(id % 2)}), Outcome::kOk);
   }
   ASSERT_EQ(drain(1), Outcome::kOk);
   EXPECT_EQ(put(1, 99), Outcome::kUnavailable);
@@ -578,11 +565,11 @@ TEST_F(Drain, fails_for_a_damaged_record_and_names_it) {
 
 TEST_F(Drain, a_handed_object_keeps_its_retention) {
   start(2);
-  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(1, id, kCache), Outcome::kOk);
   ASSERT_EQ(put(1, 7, kept(1)), Outcome::kOk);
   ASSERT_EQ(drain(1), Outcome::kOk);
   cluster.kill_node(1);
-  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
   EXPECT_EQ(node(2).store.ledger().kept.objects, 1u);
   EXPECT_TRUE(reads(2, 7) && is_nowhere(0));
 }
@@ -604,61 +591,14 @@ TEST_F(Drain, a_stored_object_stays_stored) {
   EXPECT_EQ(holders(3), (Nodes{1, 2, 3}));
 }
 
-TEST_F(Drain, with_evict_the_heir_drops_what_is_not_kept) {
+TEST_F(Drain, the_heir_drops_cache_objects) {
   start(2);
   ASSERT_EQ(put(2, 100, kept(1)), Outcome::kOk);
-  for (uint32_t id = 101; id < 108; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  for (uint32_t id = 101; id < 108; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
   for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
-  EXPECT_EQ(drain(1), Outcome::kOutOfMemory);
-  ASSERT_EQ(outcome(1, begin_drain(1, DrainAction::kStartEvicting)), Outcome::kOk);
+  ASSERT_EQ(drain(1), Outcome::kOk);
   for (uint32_t id = 0; id < 7; id++) EXPECT_EQ(holders(id), (Nodes{1, 2})) << id;
   EXPECT_EQ(holders(100), Nodes{2});
-}
-
-TEST_F(Drain, with_evict_it_fails_if_the_handed_objects_displace_each_other) {
-  cluster.start_node(1);
-  cluster.start_node(2, {.arena_bytes = 6 * kBytes});
-  for (uint32_t id = 0; id < 8; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
-  EXPECT_EQ(outcome(1, begin_drain(1, DrainAction::kStartEvicting)), Outcome::kOutOfMemory);
-  for (uint32_t id = 0; id < 8; id++) EXPECT_EQ(holders(id), Nodes{1}) << id;
-}
-
-// Node 1 puts first, so the directory shows its put. Each node is drained in turn, with the puts
-// in memory or only in storage.
-TEST(DrainOfTwoPuts, succeeds_if_the_heir_has_equal_bytes_and_else_names_the_id) {
-  for (uint32_t variant = 0; variant < 8; variant++) {
-    SCOPED_TRACE(variant);
-    const uint32_t leaving = 1 + variant % 2;
-    const bool is_equal = variant / 2 % 2 == 0;
-    const bool is_cold = variant >= 4;
-    Site site;
-    std::vector<uint32_t> tags;
-    for (const uint32_t number : {1u, 2u}) {
-      site.cluster.start_node(number, {.disk = is_cold ? &site.disks[number] : nullptr});
-      const Attributes attributes = number == leaving ? Site::kept(1) : Attributes{};
-      const uint32_t tag = site.begin_put(number, 1, attributes, kBytes, is_equal ? 0 : number);
-      ASSERT_EQ(site.outcome(number, tag), Outcome::kOk);
-      for (uint32_t id = 100 * number; is_cold && id < 100 * number + 10; id++) {
-        ASSERT_EQ(site.put(number, id), Outcome::kOk);
-      }
-      ASSERT_EQ(site.node(number).store.look_up(whole_id(1)).has_value(), !is_cold);
-      site.cluster.run_ms(100);
-    }
-    const auto answer = site.await(leaving, site.begin_drain(leaving));
-    EXPECT_EQ(answer.completion.outcome, is_equal ? Outcome::kOk : Outcome::kExists);
-    EXPECT_EQ(answer.detail.contains(to_hex(whole_id(1))), !is_equal) << answer.detail;
-    EXPECT_EQ(site.holders(1), (Nodes{1, 2}));
-    if (is_cold) continue;
-    EXPECT_EQ(site.node(3 - leaving).store.ledger().kept.objects, is_equal ? 1u : 0u);
-  }
-}
-
-TEST_F(Drain, an_equal_put_that_expires_does_not_stand_in_for_one_that_does_not) {
-  start(2);
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
-  ASSERT_EQ(put(2, 1, {.ttl_ms = 600'000}), Outcome::kOk);
-  EXPECT_EQ(drain(1), Outcome::kExists);
-  EXPECT_EQ(drain(2), Outcome::kOk);
 }
 
 TEST(CancelledDrain, at_any_moment_leaves_the_others_as_they_were) {
@@ -698,7 +638,7 @@ TEST_F(Drain, a_secondary_copy_elsewhere_becomes_a_kept_one) {
   ASSERT_TRUE(reads(2, 1));
   ASSERT_EQ(drain(1), Outcome::kOk);
   cluster.kill_node(1);
-  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
   EXPECT_TRUE(reads(2, 1));
 }
 
@@ -722,19 +662,6 @@ TEST_F(Drain, never_drops_the_only_copies_of_the_heir) {
   ASSERT_EQ(put(1, 101), Outcome::kOk);
   EXPECT_EQ(drain(1), Outcome::kOutOfMemory);
   for (uint32_t id = 0; id < 7; id++) EXPECT_EQ(holders(id), Nodes{2}) << id;
-}
-
-// The get shares the drain's pull, for which the heir makes no room.
-TEST_F(Drain, a_get_on_a_full_heir_outlives_the_refused_order) {
-  start(2);
-  cluster.start_node(3, {.arena_bytes = kBytes});
-  ASSERT_EQ(put(3, 100), Outcome::kOk);
-  ASSERT_EQ(outcome(2, node(2).ask(op::Get{whole_id(100), 1000, 1, false})), Outcome::kOk);
-  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
-  ASSERT_EQ(put(1, 101), Outcome::kOk);
-  begin_drain(1);
-  cluster.run_ms(1000);
-  EXPECT_TRUE(reads(2, 101));
 }
 
 TEST_F(Drain, waits_for_an_unsealed_object_and_for_a_lost_heir_to_be_replaced) {
@@ -784,8 +711,7 @@ TEST_F(Drain, after_a_cancel_the_node_takes_puts_and_the_surplus_goes) {
 
 // The lengths differ, so that the orders end at different places of the directory's messages.
 TEST(LongNames, a_burst_of_replicated_puts_succeeds) {
-  for (const Attributes& kind :
-       {Attributes{}, Attributes{.is_exclusive = true}, Attributes{.is_replacing = true}}) {
+  for (const Attributes& kind : {Attributes{}, Attributes{.is_replacing = true}}) {
     for (const size_t name_bytes : {size_t{500}, size_t{700}, size_t{900}, kNameBytesMax}) {
       Site site;
       site.start(2, {.arena_bytes = 1 << 20, .slots = 2048});

@@ -38,6 +38,12 @@ class WholeReportsTest : public ::testing::Test {
     return cluster_.node(node).objects.directory;
   }
   uint64_t sent(uint32_t node) { return cluster_.node(node).directory_messages(); }
+  // The writer has the turns of the ids below `count` afterwards, so their puts send no claim.
+  void claim(uint32_t count) {
+    PutClaims& claims = cluster_.node(kWriter).objects.put_claims;
+    for (uint32_t id = 0; id < count; id++) claims.expect(whole_id(id));
+    ASSERT_TRUE(cluster_.run_until([&] { return claims.has_turn(whole_id(count - 1)); }));
+  }
   void put(uint32_t id) {
     ASSERT_TRUE(cluster_.node(kWriter).put(whole_id(id), whole_content(id, 8)));
   }
@@ -70,6 +76,7 @@ class WholeReportsTest : public ::testing::Test {
 };
 
 TEST_F(WholeReportsTest, the_first_put_after_a_pause_is_reported_in_its_own_turn) {
+  claim(3);
   for (uint32_t id = 0; id < 3; id++) {
     const uint64_t before = sent(kWriter);
     put(id);
@@ -84,6 +91,7 @@ TEST_F(WholeReportsTest, a_stream_of_puts_takes_few_messages_and_delays_no_reade
   constexpr uint32_t kLag = (kPutDelay.most_ns + kTravelNs) / kStepNs;
   for (uint32_t id = 0; id < kPuts; id++) client(kReader).subscribe(whole_id(id));
   cluster_.run_ms(1);
+  claim(kPuts);
   const uint64_t before = sent(kWriter);
   for (uint32_t id = 0; id < kPuts; id++) {
     put(id);
@@ -95,6 +103,7 @@ TEST_F(WholeReportsTest, a_stream_of_puts_takes_few_messages_and_delays_no_reade
 }
 
 TEST_F(WholeReportsTest, a_node_that_begins_to_wait_reports_its_puts_at_once) {
+  claim(2);
   begin_stream();
   const uint64_t before = sent(kWriter);
   put(1);
@@ -154,7 +163,8 @@ class CacheReports : public WholeReportsTest {
 };
 
 TEST_F(CacheReports, of_a_batch_of_puts_share_one_message_that_leaves_with_its_last) {
-  create(9, 8, 2);  // another client's
+  create(9, 8, 2);      // another client's
+  cluster_.run_ms(30);  // its turn is given back
   watch(kReader, 0);
   const std::array refs{create(0), create(1), create(2)};
   const uint64_t before = said(kWriter);
@@ -177,8 +187,8 @@ TEST_F(CacheReports, of_a_put_wait_for_an_unsealed_one_only_so_long) {
 TEST_F(CacheReports, of_an_eviction_share_the_message_of_the_put_that_it_made_room_for) {
   seal(create(0, 3 << 20));
   cluster_.run_ms(5);
-  const uint64_t before = said(kWriter);
   const ObjectRef next = create(1, 3 << 20);
+  const uint64_t before = said(kWriter);
   ASSERT_FALSE(cluster_.node(kWriter).holds(whole_id(0)));
   cluster_.run_ms(5);
   seal(next);

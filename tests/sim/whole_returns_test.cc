@@ -146,18 +146,13 @@ TEST_F(Returns, withheld_objects_are_named_when_memory_runs_out_and_can_be_dropp
   EXPECT_EQ(outcome(2, create), Outcome::kOk);
 }
 
-TEST_F(Returns, a_plain_put_replaces_a_withheld_object_and_an_exclusive_put_fails) {
+TEST_F(Returns, a_put_over_a_withheld_object_fails_and_a_replace_succeeds) {
   start();
   put(2, 1, 11);
   cut_off_and_forget();
   rejoin();
-  const op::Create exclusive{.id = whole_id(1),
-                             .data_bytes = 4,
-                             .metadata_bytes = 0,
-                             .timeout_ms = 0,
-                             .attributes = AttributesRef(Attributes{.is_exclusive = true})};
-  EXPECT_EQ(outcome(2, exclusive), Outcome::kUnavailable);
-  put(2, 1, 12);
+  EXPECT_EQ(outcome(2, op::Create{whole_id(1), 4, 0, 0}), Outcome::kUnavailable);
+  put(2, 1, 12, {.is_replacing = true});
   EXPECT_EQ(read(1, 1), 12U);
   set_policy(UnconfirmedPolicy::kServe);
   EXPECT_EQ(review().withheld(), 0U);
@@ -171,8 +166,10 @@ TEST_F(Returns, a_pulled_copy_of_another_put_does_not_replace_a_withheld_object)
   put(1, 1, 12);
   start();
   ASSERT_EQ(read(2, 1), 12U);
+  EXPECT_EQ(review().withheld(), 1U);
   set_policy(UnconfirmedPolicy::kServe);
-  EXPECT_EQ(read(2, 1), 11U);
+  EXPECT_EQ(read(2, 1), 12U) << "the name has one value";
+  EXPECT_EQ(disk.records.size(), 1U);
 }
 
 TEST_F(Returns, storage_takes_what_memory_withholds_and_the_doubt_outlasts_restarts) {
@@ -329,7 +326,7 @@ TEST_F(Returns, pulled_copies_stay_only_if_they_are_confirmed) {
   EXPECT_EQ(read(2, 3), 33U);
 }
 
-TEST_F(Returns, without_a_leader_a_restarted_node_withholds_its_records_and_takes_puts) {
+TEST_F(Returns, without_a_leader_a_restarted_node_withholds_its_records) {
   start_with_storage();
   put_and_spill(1, 11);
   cluster.kill_directory();
@@ -337,11 +334,8 @@ TEST_F(Returns, without_a_leader_a_restarted_node_withholds_its_records_and_take
   cluster.start_node(2, options);
   EXPECT_EQ(read(2, 1, 20'000), 0U);
   EXPECT_TRUE(review().is_waiting());
-  put(2, 2, 22);
-  EXPECT_EQ(read(2, 2), 22U);
   cluster.start_directory();
   EXPECT_EQ(read(2, 1, 20'000), 11U);
-  EXPECT_EQ(read(1, 2, 20'000), 22U);
 }
 
 TEST_F(Returns, only_a_dead_member_can_be_forgotten) {

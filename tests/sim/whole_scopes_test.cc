@@ -294,12 +294,13 @@ TEST(WholeScopes, a_silent_node_may_be_using_a_scope_that_was_lasting) {
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
   world.cluster.run_ms(100);
   world.partition(2, 0);
-  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  const uint32_t create = world.ask({2}, World::creation(1, {.scope = "job", .timeout_ms = -1}));
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .grace_ms = 0, .is_lasting = false}),
             Outcome::kOk);
   world.leave({1});
   world.cluster.run_ms(kLossMs / 2);
   world.partition(2, 0, false);
+  ASSERT_EQ(world.seal({2}, world.await({2}, create)), Outcome::kOk);
   world.cluster.run_ms(kEverythingMs);
   EXPECT_TRUE(world.holds(2, 1));
 }
@@ -346,8 +347,10 @@ TEST(WholeScopes, only_a_nodes_first_member_of_a_scope_that_may_end_needs_the_di
   ASSERT_EQ(world.call({1, 3}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
   world.leave({1, 3});
   world.cluster.kill_directory();
-  EXPECT_EQ(world.put({1, 2}, 2, {"job"}), Outcome::kOk);
-  EXPECT_EQ(world.put({1, 2}, 4, {"models"}), Outcome::kOk);
+  for (const char* const name : {"job", "models"}) {
+    const auto created = world.await({1, 2}, world.ask({1, 2}, World::creation(2, {name})));
+    EXPECT_TRUE(created.detail.starts_with("the put could not be decided")) << created.detail;
+  }
   const auto refused = world.await({1}, world.ask({1}, op::OpenScope{"other"}));
   EXPECT_EQ(refused.completion.outcome, Outcome::kUnavailable);
   EXPECT_TRUE(refused.detail.ends_with(world.node(1).objects.directory.why_no_leader()))
@@ -473,7 +476,6 @@ TEST(WholeScopes, an_end_tells_the_lives_apart_whatever_the_clocks_say) {
       ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
       world.store({2}, 2, "job");
       world.cluster.run_ms(1'000);
-      world.store({1}, 3, "job");  // of the ended life, and newer than the next life's object
       if (restarts) world.start(1, skew_ns);
       world.partition(1, 0, false);
       world.cluster.run_ms(5'000);
@@ -526,42 +528,6 @@ TEST(WholeScopes, a_copy_from_a_holder_that_missed_the_end_is_refused_and_rarely
   EXPECT_EQ(answer.data_bytes, 2 * kBytes);
 }
 
-// Kills one of the two holders of a hidden put, and returns the node that will stage its repair.
-uint32_t lose_replica(World& world) {
-  for (const uint32_t number : {1U, 4U}) {
-    EXPECT_EQ(world.call({number}, op::OpenScope{"job"}), Outcome::kOk);
-  }
-  world.partition(4, 0);
-  EXPECT_EQ(world.put({4}, 1, {"job"}), Outcome::kOk);
-  world.cluster.run_ms(3'000);
-  const Attributes twice{.retention = Retention::kKeep, .replicas = 2, .scope = scope_id_of("job")};
-  const op::Create create{whole_id(1), kBytes, 0, 0, AttributesRef(twice), "job"};
-  const session::Completion created = world.await({1}, world.ask({1}, create)).completion;
-  EXPECT_EQ(world.call({1}, op::Seal{{created.slot, created.generation}, 5'000}), Outcome::kOk);
-  world.partition(4, 0, false);
-  world.cluster.run_ms(3'000);
-  const uint32_t spare = world.holds(2, 1) ? 3 : 2;
-  world.cluster.decisions(0).commit_delay_ns = 1'000'000'000;
-  world.cluster.kill_node(5 - spare);
-  return spare;
-}
-
-TEST(WholeScopes, a_repair_that_commits_after_the_end_shows_its_copy_to_no_get) {
-  World rehearsal(4);
-  const uint32_t spare = lose_replica(rehearsal);
-  const auto is_staged = [&](World& world) { return world.node(spare).parts().staged.size() > 0; };
-  ASSERT_TRUE(rehearsal.cluster.run_until([&] { return is_staged(rehearsal); }, kEverythingMs));
-
-  World world(4);
-  ASSERT_EQ(lose_replica(world), spare);
-  world.cluster.run_ms((rehearsal.cluster.now_ns() - world.cluster.now_ns()) / 1'000'000 - 500);
-  world.ask({1}, op::EndScope{scope_id_of("job")});
-  ASSERT_TRUE(world.cluster.run_until([&] { return world.record(spare, "job") == nullptr; }));
-  ASSERT_TRUE(is_staged(world));
-  EXPECT_NE(world.call({spare}, op::Get{whole_id(1), 5'000, 0}), Outcome::kOk);
-  EXPECT_TRUE(world.is_empty(spare));
-}
-
 TEST(WholeScopes, a_record_of_an_ended_scope_is_never_served_after_a_restart) {
   for (const bool is_disk_late : {false, true}) {
     World world(2);
@@ -581,7 +547,7 @@ TEST(WholeScopes, a_record_of_an_ended_scope_is_never_served_after_a_restart) {
   }
 }
 
-TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
+TEST(WholeScopes, a_put_that_a_member_began_before_it_heard_of_the_end_leaves_nothing) {
   World world;
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
   ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
@@ -589,8 +555,16 @@ TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
   world.partition(2, 0);
   ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
   world.cluster.run_ms(100);
-  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
-  ASSERT_EQ(world.put({2}, 2, {"job"}), Outcome::kOk);
+  for (const uint32_t number : {1U, 2U}) {
+    world.ask({number}, op::PutInline{.id = whole_id(number),
+                                      .data_bytes = 8,
+                                      .metadata_bytes = 0,
+                                      .staging_block = 0,
+                                      .timeout_ms = -1,
+                                      .attributes = AttributesRef({.scope = scope_id_of("job")}),
+                                      .scope_name = "job"});
+    ASSERT_FALSE(world.is_empty(number));
+  }
   world.leave({2});
   world.partition(1, 0, false);
   world.partition(2, 0, false);
@@ -633,37 +607,6 @@ TEST(WholeScopes, an_end_at_a_new_leader_waits_for_a_member_that_is_slow_to_redi
   world.partition(1, 0, false);
   EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
   EXPECT_FALSE(world.holds(1, 1));
-}
-
-TEST(WholeScopes, a_get_finds_the_put_that_a_dead_copy_of_an_ended_scope_has_hidden) {
-  World world;
-  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
-  world.cluster.run_ms(100);
-  ASSERT_EQ(world.put({1}, 1, {}), Outcome::kOk);
-  world.cluster.run_ms(100);
-  world.cluster.kill_node(2);
-  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
-  const uint32_t tag = world.ask(
-      {3},
-      op::Get{.id = whole_id(1), .timeout_ms = 5'000, .pin_cell = 0, .hints = {.if_exists = true}});
-  world.cluster.run_ms(100);
-  world.start(2);
-  EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
-}
-
-TEST(WholeScopes, a_get_finds_the_put_that_a_missing_one_of_an_ended_scope_has_hidden) {
-  World world;
-  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
-  world.cluster.run_ms(100);
-  ASSERT_EQ(world.put({1}, 1, {}), Outcome::kOk);
-  world.cluster.run_ms(100);
-  world.cluster.kill_node(2);
-  world.cluster.run_ms(1'500);
-  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
-  const uint32_t tag = world.ask(
-      {3},
-      op::Get{.id = whole_id(1), .timeout_ms = 5'000, .pin_cell = 0, .hints = {.if_exists = true}});
-  EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
 }
 
 TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
@@ -940,7 +883,7 @@ TEST(WholeScopes, many_objects_are_freed_in_several_steps) {
   World world(0);
   WholeNode& node = world.cluster.start_node(1, {.arena_bytes = 1 << 20, .slots = 4096});
   for (uint32_t id = 0; id < kObjects; id++) {
-    ASSERT_TRUE(node.put(whole_id(id), {}, {.scope = scope_id_of("job")}));
+    ASSERT_TRUE(node.plant(whole_id(id), {}, {.scope = scope_id_of("job")}));
   }
   uint64_t before = kObjects;
   world.cluster.after_step = [&] {
@@ -1031,12 +974,10 @@ TEST(LargeCluster, scopes_and_flushes_are_followed_by_a_pause_that_grows_with_th
     return (world.cluster.now_ns() - began_ns) / 1000 / kCalls;
   };
   EXPECT_GE(us_for([](uint32_t number) { return op::EndScope{number + 1}; }), 200 * (kNodes - 9));
-  // The first flush closes the nodes, and a put opens each for a second.
-  ASSERT_EQ(world.call({1}, op::Delete{whole_id(0)}), Outcome::kOk);
-  for (uint32_t node = 1; node <= kNodes; node++)
-    ASSERT_EQ(world.put({node}, 100 + node, {}), Outcome::kOk);
-  EXPECT_GE(us_for([](uint32_t number) { return op::Delete{whole_id(number)}; }),
-            20 * (kNodes - 9));
+  // A flush asks the subscribers of the id.
+  for (uint32_t node = 1; node <= kNodes; node++) world.ask({node}, op::Get{whole_id(0), -1, 0});
+  world.cluster.run_ms(10);
+  EXPECT_GE(us_for([](uint32_t /*number*/) { return op::Delete{whole_id(0)}; }), 20 * (kNodes - 9));
 }
 
 }  // namespace

@@ -65,7 +65,7 @@ TEST_F(Stop, kept_objects_go_first_and_others_displace_nothing) {
   start({pooled(), pooled()});
   ASSERT_EQ(fill(2, 200, 8, kCache), 8U);
   cluster.run_ms(5000);
-  ASSERT_EQ(fill(1, 100, 16, kPlain), 16U);
+  ASSERT_EQ(fill(1, 100, 16, kCache), 16U);
   ASSERT_EQ(fill(1, 0, 16, kKept), 16U);
   EXPECT_LT(ms_to_stop(1), 500U);
   EXPECT_EQ(present(0, 16), 16U);
@@ -112,7 +112,7 @@ TEST_F(Stop, storage_keeps_what_it_can_and_the_rest_moves) {
   disk.capacity_bytes = 4 * kBytes;
   start({with_disk(disk), pooled()});
   ASSERT_EQ(fill(1, 0, 8, kKept), 8U);
-  ASSERT_EQ(fill(1, 100, 4, kPlain), 4U);
+  ASSERT_EQ(fill(1, 100, 4, kCache), 4U);
   cluster.stop_node(1);
   EXPECT_EQ(disk.records.size(), 4U);
   EXPECT_EQ(present(0, 8), 4U);
@@ -212,7 +212,7 @@ TEST_F(Stop, a_drained_node_whose_heir_has_died_keeps_its_records_and_stays_a_me
 TEST_F(Stop, a_drain_that_runs_goes_on_past_an_object_that_no_node_can_take) {
   start({with_disk(disk), pooled()});
   ASSERT_EQ(fill(1, 0, 1, {.retention = Retention::kKeep, .is_durable = true}), 1U);
-  ASSERT_EQ(fill(1, 1, 8, kPlain), 8U);
+  ASSERT_EQ(fill(1, 1, 8, kKept), 8U);
   node(1).ask(op::Drain{session::DrainAction::kStart, 0});
   node(1).begin_stop();
   EXPECT_EQ(ask(1, op::Drain{session::DrainAction::kCancel, 0}), Outcome::kUnavailable);
@@ -225,7 +225,7 @@ TEST_F(Stop, a_drain_that_runs_goes_on_past_an_object_that_no_node_can_take) {
 
 TEST_F(Stop, kept_objects_displace_others_also_in_a_drain) {
   start({pooled(), pooled()});
-  ASSERT_EQ(fill(2, 100, 28, kPlain), 28U);
+  ASSERT_EQ(fill(2, 100, 28, kCache), 28U);
   ASSERT_EQ(fill(1, 0, 24, kKept), 24U);
   node(1).ask(op::Drain{session::DrainAction::kStart, 0});
   EXPECT_TRUE(cluster.stop_node(1).empty());
@@ -366,7 +366,7 @@ TEST_P(CacheAtStop, of_a_draining_node_fills_no_disk) {
 
 TEST_P(CacheAtStop, leaves_the_free_memory_to_other_objects) {
   start_with_cache();
-  ASSERT_EQ(fill(1, 100, 6, kPlain) + fill(1, 106, 6, kKept), 12U);
+  ASSERT_EQ(fill(1, 100, 6, kCache) + fill(1, 106, 6, kKept), 12U);
   node(1).begin_stop(20'000, {.is_ephemeral = true});
   cluster.stop_node(1);
   expect_gone_without_harm();
@@ -422,14 +422,14 @@ TEST_F(Stop, hands_on_again_what_an_heir_has_taken_to_its_death) {
 
 TEST_F(Stop, waits_for_no_leader_with_nothing_kept_or_with_pool_off_or_with_storage) {
   start({pooled(), pooled(kRoom, PoolMode::kOff), with_disk(disk)});
-  ASSERT_EQ(fill(1, 0, 8, kPlain) + fill(2, 8, 8, kKept) + fill(3, 16, 8, kKept), 24U);
+  ASSERT_EQ(fill(1, 0, 8, kCache) + fill(2, 8, 8, kKept) + fill(3, 16, 8, kKept), 24U);
   cluster.kill_directory();
   for (uint32_t number = 1; number <= 3; number++) EXPECT_LT(ms_to_stop(number), kAtOnceMs);
 }
 
 TEST_F(Stop, objects_that_are_not_kept_wait_for_no_taker) {
   start({pooled(), pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 8, kPlain) + fill(2, 8, 8, kPlain), 16U);
+  ASSERT_EQ(fill(1, 0, 8, kCache) + fill(2, 8, 8, kCache), 16U);
   hang_pulls_from(1);
   EXPECT_LT(ms_to_stop(1), 2500U);
   cluster.kill_node(3);
@@ -685,71 +685,30 @@ TEST_F(Stop, missing_replicas_are_never_0_after_a_holder_has_died_in_its_restart
   EXPECT_EQ(pool(1).summary().under_replicated, 1U);
 }
 
-class SecondPut : public Stop {
- protected:
-  Outcome put_if(uint32_t number, const Attributes& attributes, session::PutTerms terms) {
-    const session::Completion at = await(number, begin_create(number, 0, attributes)).completion;
-    return ask(number, op::Seal{{at.slot, at.generation}, timeout_ms, terms});
-  }
-  uint64_t disagreements() {
-    cluster.run_ms(1000);
-    return pool(1).summary().ids_with_two_puts;
-  }
+// ---- a second put ------------------------------------------------------------------------------
 
-  const session::PutTerms visible_{0, session::PutTerms::kVisible};
-};
+using SecondPut = Stop;
 
-TEST_F(SecondPut, that_is_visible_fails_after_a_stop_has_moved_the_first) {
+TEST_F(SecondPut, fails_after_a_stop_has_moved_the_first) {
   start({pooled(), pooled()});
-  ASSERT_EQ(put_if(2, kKept, visible_), Outcome::kOk);
+  ASSERT_EQ(fill(2, 0, 1, kKept), 1U);
   cluster.stop_node(2);
   restart(2, with_disk(disk));
-  EXPECT_EQ(put_if(2, kKept, visible_), Outcome::kExists);
-  EXPECT_EQ(put_if(2, {.retention = Retention::kKeep, .is_durable = true}, visible_),
-            Outcome::kExists);
+  EXPECT_EQ(put(2, 0, kKept).completion.outcome, Outcome::kExists);
+  EXPECT_EQ(put(2, 0, {.is_durable = true}).completion.outcome, Outcome::kExists);
   EXPECT_EQ(holders(0), Nodes{1});
   EXPECT_TRUE(disk.records.empty());
-  EXPECT_EQ(disagreements(), 0U);
 }
 
-TEST_F(SecondPut, that_is_visible_fails_also_if_a_new_leader_hears_of_it_first) {
+TEST_F(SecondPut, fails_also_if_a_new_leader_hears_of_it_first) {
   start({pooled(), pooled()});
-  ASSERT_EQ(put_if(1, kKept, visible_), Outcome::kOk);
+  ASSERT_EQ(fill(1, 0, 1, kKept), 1U);
   node(1).freeze(true);
   cluster.start_directory();
   cluster.after_step = [this, until_ns = cluster.now_ns() + (1500 * kMs)] {
     node(1).freeze(cluster.now_ns() < until_ns);
   };
-  EXPECT_EQ(put_if(2, kKept, visible_), Outcome::kExists);
-}
-
-TEST_F(SecondPut, of_a_cache_object_succeeds_and_is_not_counted) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(put_if(1, kCache, visible_), Outcome::kOk);
-  EXPECT_EQ(put_if(2, kCache, visible_), Outcome::kOk);
-  EXPECT_EQ(disagreements(), 0U);
-}
-
-TEST_F(SecondPut, that_is_plain_is_counted_until_the_delete) {
-  start({pooled(), pooled()});
-  ASSERT_EQ(fill(1, 0, 1, kKept) + fill(2, 0, 1, kKept), 2U);
-  EXPECT_EQ(disagreements(), 1U);
-  EXPECT_EQ(pool(2).summary().two_puts_examples, to_hex(whole_id(0)));
-  ASSERT_EQ(ask(1, op::Delete{whole_id(0)}), Outcome::kOk);
-  EXPECT_EQ(disagreements(), 0U);
-}
-
-TEST_F(SecondPut, behind_a_replace_is_removed_when_a_comparison_fails_on_it) {
-  const Attributes replacing{.retention = Retention::kKeep, .is_replacing = true};
-  start({pooled(), pooled()});
-  ASSERT_EQ(put_if(1, replacing, {}), Outcome::kOk);
-  for (const uint32_t compared : {1U, 2U}) {
-    cluster.run_ms(500);
-    ASSERT_EQ(put_if(2, kKept, {}), Outcome::kOk);
-    const Version version = node(compared).store.look_up(whole_id(0)).value().placement.version;
-    EXPECT_EQ(put_if(2, replacing, {version, session::PutTerms::kIfVersion}), Outcome::kExists);
-    EXPECT_TRUE(node(2).parts().puts.list(whole_id(0)).empty());
-  }
+  EXPECT_EQ(put(2, 0, kKept).completion.outcome, Outcome::kExists);
 }
 
 }  // namespace

@@ -97,24 +97,15 @@ class PutThatLeavesMemory : public WholeStorage {
     cluster.start_node(2);
     ASSERT_TRUE(cluster.settle());
   }
-  void put_rival() {
-    WholeNode& other = cluster.node(2);
-    const uint32_t tag = other.ask(op::Create{whole_id(1), kKiB, 0, 10'000});
-    ASSERT_TRUE(cluster.run_until([&] { return other.answer(tag) != nullptr; }));
-    const auto& created = other.answer(tag)->completion;
-    other.ask(op::Seal{{created.slot, created.generation}});
-    cluster.run_ms(500);
-  }
-  // Opens the node for puts, which then need no leader.
   void put_unheard() {
-    put(2, 8);
-    cluster.run_ms(5);
-    cluster.freeze_directory(true);
     put(1, 40 * kKiB);
+    cluster.freeze_directory(true);
   }
+  // A replace takes its memory without the leader.
   void leave_memory() {
     ASSERT_TRUE(may_guess());
-    await(node().ask(op::Create{whole_id(3), 40 * kKiB, 0, 10'000}));
+    await(node().ask(
+        op::Create{whole_id(3), 40 * kKiB, 0, 10'000, AttributesRef({.is_replacing = true})}));
     ASSERT_FALSE(node().store.look_up(whole_id(1)));
     ASSERT_TRUE(node().holds(whole_id(1)));
   }
@@ -125,29 +116,12 @@ class PutThatLeavesMemory : public WholeStorage {
   bool may_guess() { return node().store.control_header().direct_mode.load() == DirectMode::kOn; }
 };
 
-TEST_F(PutThatLeavesMemory, stops_guesses_at_once_if_it_is_hidden) {
-  put_rival();
-  put(1, 40 * kKiB);
-  cluster.run_ms(500);
-  cluster.freeze_directory(true);
-  leave_memory();
-  EXPECT_FALSE(may_guess());
-}
-
 TEST_F(PutThatLeavesMemory, stops_guesses_until_the_leader_shows_it) {
   put_unheard();
   leave_memory();
   EXPECT_FALSE(may_guess());
   hear_leader();
   EXPECT_TRUE(may_guess());
-}
-
-TEST_F(PutThatLeavesMemory, keeps_guesses_off_if_the_leader_then_hides_it) {
-  put_rival();
-  put_unheard();
-  leave_memory();
-  cluster.freeze_directory(false);
-  EXPECT_FALSE(cluster.run_until([&] { return may_guess(); }, 500));
 }
 
 TEST_F(PutThatLeavesMemory, leaves_guesses_on_if_it_is_shown) {

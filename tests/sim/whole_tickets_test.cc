@@ -37,6 +37,11 @@ class WholeTickets : public testing::Test {
   void put(uint32_t at, uint32_t id, uint32_t version = 0, const Attributes& attributes = {}) {
     ASSERT_TRUE(node(at).put(whole_id(id), content(id, version), attributes));
   }
+  // For a directory that does not answer: it has granted the name just before.
+  void put_unheard(uint32_t at, uint32_t id, uint32_t version = 0,
+                   const Attributes& attributes = {}) {
+    ASSERT_TRUE(node(at).plant(whole_id(id), content(id, version), attributes));
+  }
   static std::vector<std::byte> content(uint32_t id, uint32_t version) {
     return whole_content(id, 100 + version, version);
   }
@@ -207,7 +212,7 @@ TEST_F(WholeTickets, a_lookup_trusts_this_node_over_an_older_answer) {
   cluster.freeze_directory(true);
   const uint32_t tag = node(1).ask(op::Lookup{{whole_id(2), whole_id(3)}, 5000});
   cluster.run_ms(5);
-  put(1, 3);
+  put_unheard(1, 3);
   node(1).ask(op::Delete{whole_id(2)});
   cluster.run_ms(5);
   cluster.freeze_directory(false);
@@ -285,7 +290,7 @@ TEST_F(WholeTickets, a_denial_by_the_holder_does_not_revive_an_old_answer_of_the
   node(1).ask(get(1, {}));
   cluster.run_ms(10);
   cluster.freeze_directory(true);
-  put(3, 1);
+  put_unheard(3, 1);
   const uint32_t tag = node(1).ask(get(1, {.holder = 2, .if_exists = true}));
   cluster.run_ms(100);
   EXPECT_EQ(node(1).answer(tag), nullptr);
@@ -295,7 +300,7 @@ TEST_F(WholeTickets, an_old_answer_of_the_directory_is_no_miss_at_the_deadline) 
   node(1).ask(get(1, {}));
   cluster.run_ms(10);
   cluster.freeze_directory(true);
-  put(3, 1);
+  put_unheard(3, 1);
   op::Get brief = get(1, {.if_exists = true});
   brief.timeout_ms = 50;
   const uint32_t tag = node(1).ask(brief);
@@ -333,7 +338,7 @@ TEST_F(WholeTickets, a_denial_from_before_the_put_does_not_fail_a_get_from_after
   node(1).freeze(true);
   node(2).freeze(false);
   cluster.run_ms(5);
-  put(2, 1);
+  put_unheard(2, 1);
   node(2).freeze(true);
   node(1).freeze(false);
   // The denial waits in the connection when this get begins.
@@ -379,7 +384,7 @@ TEST_F(WholeTickets, a_ticket_needs_no_directory_and_brings_the_true_attributes)
                                 .scope = 9,
                                 .ttl_ms = 60'000,
                                 .name = std::string(1024, 'n')};
-    put(2, id, 0, attributes);
+    put_unheard(2, id, 0, attributes);
     const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
     cluster.after_step = [&] {
       EXPECT_FALSE(node(1).objects.directory.subscriptions().contains(whole_id(id)));
@@ -400,7 +405,7 @@ TEST_F(WholeTickets, many_tickets_of_several_holders_make_one_call) {
   cluster.freeze_directory(true);
   std::vector<uint32_t> tags;
   for (uint32_t id = 0; id < 150; id++) {
-    put(2 + id % 2, id);
+    put_unheard(2 + id % 2, id);
     op::Get one = get(id, {.holder = 2 + id % 2});
     one.more = id != 149;
     tags.push_back(node(1).ask(one));
@@ -422,12 +427,12 @@ TEST_F(WholeTickets, a_ticket_outlives_a_spill_and_a_restart_of_its_holder) {
 
 TEST_F(WholeTickets, the_holder_is_asked_again_if_its_answer_has_gone_stale) {
   cluster.freeze_directory(true);
-  put(2, 1);
+  put_unheard(2, 1);
   node(2).freeze_reads(true);
   const uint32_t tag = node(1).ask(get(1, {.holder = 2}));
   cluster.run_ms(5);
   node(2).store.withdraw(whole_id(1));
-  put(2, 1, 5);
+  put_unheard(2, 1, 5);
   node(2).freeze_reads(false);
   EXPECT_TRUE(has_read(1, tag, 1, 5));
 }
@@ -449,9 +454,9 @@ TEST_F(WholeTickets, a_wrong_holder_falls_back_to_the_directory) {
 }
 
 TEST_F(WholeTickets, a_ticket_finds_a_put_that_the_directory_has_not_heard_of) {
-  mute_towards_directory(2);
   put(2, 1);
-  EXPECT_EQ(ask(1, get(1, kIfExists)), Outcome::kNotFound);
+  mute_towards_directory(2);
+  EXPECT_EQ(ask(3, get(1, kIfExists, 50)), Outcome::kTimeout);
   node(2).freeze(true);
   const uint32_t tag = node(1).ask(get(1, {.holder = 2, .if_exists = true}));
   cluster.run_ms(100);
@@ -496,7 +501,7 @@ TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
   ASSERT_TRUE(cluster.settle());
   cluster.run_ms(200);
   cluster.freeze_directory(true);
-  put(2, 2);
+  put_unheard(2, 2);
   EXPECT_TRUE(reads(1, 2, {.holder = 2}));
 }
 
@@ -629,14 +634,6 @@ TEST_F(WholeSmallGets, take_two_messages_beside_a_one_sided_read) {
   cluster.network.on_send = nullptr;
   EXPECT_EQ(messages, 4);
   EXPECT_EQ(cluster.fabric.posted_reads, reads_before + 2);
-}
-
-TEST_F(WholeSmallGets, a_guess_gives_no_put_that_the_directory_hides) {
-  put(3, 1, 1);
-  ASSERT_TRUE(cluster.settle());
-  put(2, 1, 2);
-  ASSERT_TRUE(cluster.settle());
-  EXPECT_TRUE(reads(1, 1, {}, 1));
 }
 
 TEST_F(WholeSmallGets, a_guess_of_a_frozen_node_delays_one_get_and_no_miss) {

@@ -66,9 +66,13 @@ class Window : public ::testing::Test {
     EXPECT_TRUE(cluster.settle());
     return started;
   }
+  // Any object can leave memory: for storage, or else because it is a cache object.
+  Attributes kind_on(uint32_t node) const {
+    return {.retention = disks.contains(node) ? Retention::kKeep : Retention::kCache};
+  }
   void put(uint32_t node, uint32_t id, uint64_t bytes) {
     sizes[id] = bytes;
-    ASSERT_TRUE(cluster.node(node).put(whole_id(id), content(id, bytes)));
+    ASSERT_TRUE(cluster.node(node).put(whole_id(id), content(id, bytes), kind_on(node)));
     ASSERT_TRUE(cluster.settle());
   }
   WholeNode& holder() { return cluster.node(kHolder); }
@@ -102,7 +106,8 @@ class Window : public ::testing::Test {
   }
   // The outcome of a create, which is sealed if it succeeds.
   Outcome create(uint32_t node, uint32_t id, uint64_t bytes, int32_t timeout_ms) {
-    const uint32_t tag = cluster.node(node).ask(op::Create{whole_id(id), bytes, 0, timeout_ms});
+    const uint32_t tag = cluster.node(node).ask(
+        op::Create{whole_id(id), bytes, 0, timeout_ms, AttributesRef(kind_on(node))});
     const session::Completion created = await({node, id, tag}).completion;
     if (created.outcome == Outcome::kOk) {
       await({node, id, cluster.node(node).ask(op::Seal{{created.slot, created.generation}})});
