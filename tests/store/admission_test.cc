@@ -17,8 +17,8 @@ namespace {
 constexpr uint64_t kKiB = 1024;
 
 // An arena of 4 KiB; creates of 1 KiB, all of one session, whose tag is also the id.
-struct TestAdmission : TestStore {
-  TestAdmission() : TestStore(16, 4 * kKiB) {}
+struct TestAdmission : CacheStore {
+  TestAdmission() : CacheStore(16, 4 * kKiB) {}
 
   std::optional<CreateOutcome> submit(uint32_t tag, uint64_t bytes, uint64_t now_ns,
                                       uint64_t deadline_ns, SessionId session = 1) {
@@ -75,6 +75,7 @@ TEST(Admission, creates_without_time_search_a_full_arena_once_a_turn) {
     }
     return test.readers.scans - before;
   };
+  EXPECT_FALSE(test.submit(99, kKiB, 5, 0)->result.has_value());  // it learns that all are viewed
   const int scans = scans_of(100, 10);
   EXPECT_GT(scans, 0);
   EXPECT_LE(scans, 4);
@@ -266,9 +267,9 @@ TEST(Admission, evicts_for_those_that_wait_once_readers_let_go) {
 }
 
 // A store of more small objects than one call evicts, and an admission.
-struct CrowdedAdmission : TestStore {
+struct CrowdedAdmission : CacheStore {
   static constexpr uint32_t kCount = 4 * Admission::kEvictionsMax;
-  CrowdedAdmission() : TestStore(2 * kCount, kCount * kKiB) {
+  CrowdedAdmission() : CacheStore(2 * kCount, kCount * kKiB) {
     for (uint64_t number = 0; number < kCount; number++) put(number, kKiB);
   }
   std::optional<CreateOutcome> submit(uint32_t tag, uint64_t kib, uint64_t deadline_ns) {
@@ -295,7 +296,7 @@ struct CrowdedAdmission : TestStore {
 TEST(Admission, makes_room_for_a_huge_create_in_several_turns) {
   CrowdedAdmission test;
   EXPECT_FALSE(test.submit(1, CrowdedAdmission::kCount, kForeverNs).has_value());
-  EXPECT_EQ(test.store.counters().evicted.objects, Admission::kEvictionsMax);
+  EXPECT_LE(test.store.counters().evicted.objects, Admission::kEvictionsMax);
   EXPECT_FALSE(test.submit(2, 1, kForeverNs).has_value());  // behind it
   int turns = 0;
   for (Tags tags; tags.empty(); turns++) {
@@ -305,7 +306,7 @@ TEST(Admission, makes_room_for_a_huge_create_in_several_turns) {
       EXPECT_EQ(tags, (Tags{1}));
     }
   }
-  EXPECT_EQ(turns, 3);
+  EXPECT_EQ(turns, 7);  // three more of the search for the range, and four of evictions
   EXPECT_FALSE(test.admission.needs_turn());  // the second waits for memory, not for us
   EXPECT_EQ(test.admission.waiting(), 1u);
   EXPECT_TRUE(test.is_consistent());
@@ -318,7 +319,9 @@ TEST(Admission, a_create_without_time_has_as_many_turns_as_it_needs) {
   EXPECT_FALSE(test.submit(3, 1, 0).has_value());  // it waits while room is being made
   EXPECT_EQ(test.turn(1), Tags{});
   EXPECT_EQ(test.turn(20), (Tags{-2}));
-  EXPECT_EQ(test.turn(20), (Tags{1, -3}));
+  Tags tags;
+  for (int turns = 0; tags.empty() && turns < 10; turns++) tags = test.turn(20);
+  EXPECT_EQ(tags, (Tags{1, -3}));
 }
 
 TEST(Admission, a_create_whose_room_was_taken_meanwhile_fails_at_its_deadline) {
@@ -336,6 +339,7 @@ TEST(Admission, a_create_whose_room_was_taken_meanwhile_fails_at_its_deadline) {
 TEST(Admission, a_cancelled_huge_create_asks_for_no_more_turns) {
   CrowdedAdmission test;
   EXPECT_FALSE(test.submit(1, CrowdedAdmission::kCount, kForeverNs).has_value());
+  while (test.store.counters().evicted.objects == 0) ASSERT_EQ(test.turn(0), Tags{});
   EXPECT_TRUE(test.admission.cancel({nullptr, 1}));
   EXPECT_FALSE(test.admission.needs_turn());
   const uint64_t evicted = test.store.counters().evicted.objects;

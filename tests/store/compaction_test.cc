@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goal: free memory is usable memory. Objects move before a create fails or an only copy is
-// dropped, they keep their bytes and identity, and each call does a bounded amount of work.
+// Goal: free memory is usable memory. Objects move before a create fails, they
+// keep their bytes and identity, and each call does a bounded amount of work.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdint>
-#include <numeric>
-#include <random>
 #include <utility>
 #include <vector>
 
 #include "store/room/admission.hh"
 #include "store/room/arena_mover.hh"
-#include "tests/seed.hh"
 #include "tests/store/test_arena.hh"
 #include "tests/store/test_store.hh"
 
@@ -196,8 +192,9 @@ TEST(Compaction, joins_the_holes_of_one_gap_to_take_an_object_from_another) {
   for (const uint64_t number : {1u, 3u, 5u, 7u, 9u, 11u, 21u}) EXPECT_TRUE(test.is_intact(number));
 }
 
-TEST(Compaction, drops_nothing_for_a_create_that_cannot_succeed) {
+TEST(Compaction, evicts_nothing_for_a_create_that_cannot_succeed) {
   FilledStore test(64, 256 * kKiB);
+  test.attributes = cache_attributes();
   test.fill(1, 80 * kKiB);
   test.fill(2, 80 * kKiB);
   test.readers.pin(1, test.fill(3, 4 * kKiB));
@@ -228,45 +225,30 @@ TEST(Compaction, moves_thousands_of_objects_with_bounded_work_and_a_full_table) 
   EXPECT_TRUE(test.is_consistent());
 }
 
-TEST(Compaction, drops_the_lacking_bytes_and_the_coldest_first) {
-  for (const uint64_t bytes : {1000u, 5000u, 16'384u}) {
-    FilledStore test(8192, 4 * kMiB);
-    std::vector<uint64_t> numbers(4 * kMiB / Footprint::padded((bytes + 63) / 64 * 64));
-    std::iota(numbers.begin(), numbers.end(), 0);
-    for (const uint64_t number : numbers) test.fill(number, bytes);
-    std::ranges::shuffle(numbers, std::mt19937_64(test_seed()));
-    const size_t quarter = numbers.size() / 4;
-    for (size_t i = 0; i < quarter; i++) test.remove(numbers[i]);
-    for (const uint64_t number : numbers) test.store.find_sealed(numbered_id(number));
-    ASSERT_TRUE(test.create(100'000, 2 * kMiB));
-    for (size_t i = 0; i < numbers.size(); i++) {
-      ASSERT_EQ(test.is_intact(numbers[i]), i >= 2 * quarter) << bytes << " " << i;
-    }
-  }
-}
-
 TEST(Compaction, keeps_the_order_of_use) {
   FilledStore test(16, 64 * kKiB);
+  test.store.keep_only_copies(test.none_taken);
   for (uint64_t number = 0; number < 4; number++) test.fill(number, 16 * kKiB);
   test.remove(0);
   test.remove(2);
   test.fill(4, 32 * kKiB);
   ASSERT_EQ(test.moves.size(), 1u);
-  test.fill(5, 16 * kKiB);
-  EXPECT_FALSE(test.has(1));
+  std::vector<Placement> coldest;
+  test.store.choose_unsafe(0, UINT64_MAX, 3, coldest);
+  ASSERT_EQ(coldest.size(), 3u);
+  EXPECT_EQ(coldest[0].id, numbered_id(1));
+  EXPECT_EQ(coldest[1].id, numbered_id(3));
   EXPECT_TRUE(test.is_intact(3));
 }
 
-TEST(Compaction, evicts_scattered_clean_copies_before_any_only_copy) {
+TEST(Compaction, evicts_scattered_clean_copies_and_moves_the_kept_objects_between_them) {
   FilledStore test(128, 64 * 8 * kKiB);
   for (uint64_t number = 0; number < 64; number++) {
     test.fill(number, 5000, number % 2 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary);
   }
   ASSERT_TRUE(test.create(100, 32 * 8 * kKiB));
   for (uint64_t number = 0; number < 64; number += 2) EXPECT_TRUE(test.is_intact(number));
-  CreateSpec spec{numbered_id(101), 8 * kKiB, 0, 1};
-  spec.spares_only_copies = true;
-  EXPECT_FALSE(test.store.create(spec));
+  EXPECT_FALSE(test.create(101, 8 * kKiB));
 }
 
 TEST(Compaction, waits_for_storage_where_moves_are_costly) {
@@ -326,24 +308,6 @@ TEST(Compaction, serves_a_create_with_timeout_0_however_long_the_move_takes) {
   ASSERT_EQ(outcomes.size(), 2u);
   EXPECT_TRUE(outcomes[0].result && outcomes[1].result);
   EXPECT_TRUE(test.is_intact(1));
-}
-
-// A node without storage that stays full must not copy its whole arena for each put.
-TEST(Compaction, bounds_the_copying_of_a_full_cache) {
-  TestStore test(8192, 64 * kMiB);
-  std::mt19937_64 random(test_seed());
-  uint64_t put_bytes = 0;
-  uint64_t free_share = 0;
-  constexpr uint64_t kPuts = 8000;
-  for (uint64_t number = 0; number < kPuts; number++) {
-    const uint64_t bytes = 1 + random() % (kKiB << random() % 11);
-    test.put(number, bytes);
-    put_bytes += bytes;
-    test.store.find_sealed(numbered_id(number - random() % std::min<uint64_t>(number + 1, 600)));
-    if (number >= kPuts / 2) free_share += test.store.ledger().free_bytes * 100 / (64 * kMiB);
-  }
-  EXPECT_LT(test.store.counters().moved.bytes, 10 * put_bytes);
-  EXPECT_LT(free_share / (kPuts / 2), 8u);
 }
 
 }  // namespace

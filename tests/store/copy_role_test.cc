@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goal: no primary copy goes while giving up a secondary one would do, whatever was used when; and
-// the ledger counts secondary copies apart. Method: scripted stores, then random ones whose objects
-// all have one size, so that any secondary would do, checked after each create.
+// Goal: secondary copies give way, whatever was used when, and kept primaries never do; and the
+// ledger counts secondary copies apart. Method: scripted stores, then random ones whose objects all
+// have one size, so that any secondary would do, checked after each create.
 #include <gtest/gtest.h>
 
 #include <random>
@@ -74,7 +74,7 @@ TEST(CopyRole, the_origin_of_a_copy_is_kept) {
   EXPECT_EQ(test.store.find_sealed(numbered_id(2))->origin, 0u);
 }
 
-TEST(CopyRole, a_secondary_that_is_promoted_goes_as_late_as_a_primary) {
+TEST(CopyRole, a_secondary_that_is_promoted_stays) {
   MixedStore test({kPrimary, kSecondary, kSecondary, kPrimary});
   const auto promoted = test.store.promote(test.refs[1]);
   ASSERT_TRUE(promoted.has_value());
@@ -87,15 +87,15 @@ TEST(CopyRole, a_secondary_that_is_promoted_goes_as_late_as_a_primary) {
   EXPECT_FALSE(test.store.promote(test.refs[2])) << "it is gone";
 }
 
-TEST(CopyRole, secondaries_go_first_however_warm) {
+TEST(CopyRole, only_secondaries_go_however_warm) {
   MixedStore test({kPrimary, kSecondary, kPrimary, kSecondary});
   test.store.find_sealed(numbered_id(1));
   test.put(100, kKiB);
   EXPECT_EQ(test.missing(), (Numbers{3}));
   test.put(101, kKiB);
   EXPECT_EQ(test.missing(), (Numbers{1, 3}));
-  test.put(102, kKiB);
-  EXPECT_EQ(test.missing(), (Numbers{0, 1, 3}));
+  EXPECT_FALSE(test.create(102, kKiB));
+  EXPECT_EQ(test.missing(), (Numbers{1, 3}));
 }
 
 TEST(CopyRole, a_slot_alone_is_freed_by_a_secondary_too) {
@@ -107,12 +107,12 @@ TEST(CopyRole, a_slot_alone_is_freed_by_a_secondary_too) {
   EXPECT_EQ(test.store.counters().evicted.objects, 1u);
 }
 
-TEST(CopyRole, a_secondary_that_is_held_costs_a_primary) {
+TEST(CopyRole, a_secondary_that_is_held_costs_no_primary) {
   MixedStore test({kPrimary, kSecondary, kPrimary, kSecondary});
   test.readers.pin(1, test.refs[1]);
   ASSERT_TRUE(test.store.pin(numbered_id(3), "job").has_value());
-  test.put(100, kKiB);
-  EXPECT_EQ(test.missing(), (Numbers{0}));
+  EXPECT_FALSE(test.create(100, kKiB));
+  EXPECT_EQ(test.missing(), Numbers{});
   EXPECT_TRUE(test.is_consistent());
 }
 
@@ -139,7 +139,7 @@ TEST(CopyRole, secondaries_go_first_after_a_create_that_failed) {
   EXPECT_EQ(test.missing(), (Numbers{2}));
 }
 
-TEST(CopyRole, no_primary_goes_while_any_secondary_is_free_to) {
+TEST(CopyRole, a_create_fails_only_if_no_secondary_is_free_to_go) {
   constexpr uint32_t kCount = 64;
   std::mt19937_64 random(test_seed());
   TestStore test(2 * kCount, kCount * kKiB);
@@ -152,19 +152,25 @@ TEST(CopyRole, no_primary_goes_while_any_secondary_is_free_to) {
   std::vector<Known> objects;
   for (uint64_t number = 0; number < 5000; number++) {
     const CopyRole role = random() % 2 == 0 ? kPrimary : kSecondary;
-    const ObjectRef ref = test.put(number, kKiB, role);
-    bool lost_primary = false;
+    const auto created = test.create(number, kKiB, 1, role);
     std::erase_if(objects, [&](const Known& known) {
+      const bool may_go = known.role == kSecondary && !known.is_held;
       const bool is_gone = !test.has(known.number);
-      EXPECT_FALSE(is_gone && known.is_held);
-      lost_primary |= is_gone && known.role == kPrimary;
+      EXPECT_TRUE(may_go || !is_gone) << number;
+      EXPECT_TRUE(created || !may_go) << number;
       return is_gone;
     });
-    for (const Known& known : objects) {
-      ASSERT_FALSE(lost_primary && known.role == kSecondary && !known.is_held) << number;
+    if (created) {
+      const ObjectRef ref = test.store.seal(created->ref, 1).value().ref;
+      objects.push_back({ref, number, role, random() % 4 == 0});
+      if (objects.back().is_held) test.readers.pin(1, ref);
+    } else {
+      std::erase_if(objects, [&](const Known& known) {
+        if (known.is_held || random() % 4 != 0) return false;
+        test.store.remove(numbered_id(known.number));
+        return true;
+      });
     }
-    objects.push_back({ref, number, role, random() % 4 == 0});
-    if (objects.back().is_held) test.readers.pin(1, ref);
     Known& other = objects[random() % objects.size()];
     if (other.is_held) test.readers.release(1, other.ref);
     other.is_held = false;

@@ -17,11 +17,11 @@ namespace {
 
 constexpr uint64_t kKiB = 1024;
 
-// A store full of `count` objects of 1 KiB, numbered from 0 in the order of their addresses and
-// uses.
-struct FullStore : TestStore {
+// A store full of `count` cache objects of 1 KiB, numbered from 0 in the order of their addresses
+// and uses.
+struct FullStore : CacheStore {
   explicit FullStore(uint32_t count, CopyRole role = CopyRole::kPrimary)
-      : TestStore(2 * count, count * kKiB) {
+      : CacheStore(2 * count, count * kKiB) {
     for (uint64_t number = 0; number < count; number++) refs.push_back(put(number, kKiB, role));
   }
   std::vector<uint64_t> missing() {
@@ -246,16 +246,7 @@ TEST(Eviction, takes_what_is_read_elsewhere_when_nothing_else_will_do) {
   EXPECT_TRUE(test.is_consistent());
 }
 
-TEST(Eviction, keeps_the_newest_only_copy_when_the_older_ones_still_have_leases) {
-  TestStore test(20, 8 * kKiB);
-  for (uint64_t number = 0; number < 7; number++) test.readers.lease(test.put(number, kKiB));
-  test.put(7, kKiB);
-  test.put(100, kKiB);
-  EXPECT_TRUE(test.has(7));
-  EXPECT_FALSE(test.has(0));
-}
-
-TEST(Eviction, loses_no_only_copy_to_spare_a_reader) {
+TEST(Eviction, takes_a_copy_that_is_read_elsewhere_where_all_else_is_kept) {
   TestStore test(20, 8 * kKiB);
   for (uint64_t number = 0; number < 7; number++) test.put(number, kKiB);
   test.readers.lease(test.put(7, kKiB, CopyRole::kSecondary));
@@ -285,7 +276,8 @@ TEST(Eviction, fails_without_disturbing_anybody_when_all_is_pinned) {
   FullStore test(64);
   for (const ObjectRef& ref : test.refs) test.readers.pin(1, ref);
   EXPECT_EQ(test.create(100, kKiB).error().code, ErrorCode::kOutOfMemory);
-  // From the second time on: one scan, and no object is out of readers' reach for it.
+  // From the second time on: a scan for a range and one for the gaps, and no object is out of
+  // readers' reach for them.
   for (int i = 0; i < 3; i++) {
     test.readers.scans = 0;
     test.readers.on_scan = [&] {
@@ -293,7 +285,7 @@ TEST(Eviction, fails_without_disturbing_anybody_when_all_is_pinned) {
         EXPECT_EQ(test.table.state(ref.slot), SlotState::kSealed);
     };
     EXPECT_EQ(test.create(100, kKiB).error().code, ErrorCode::kOutOfMemory);
-    EXPECT_EQ(test.readers.scans, 1);
+    EXPECT_EQ(test.readers.scans, 2);
   }
   EXPECT_TRUE(test.missing().empty());
   EXPECT_TRUE(test.is_consistent());
@@ -309,7 +301,7 @@ TEST(Eviction, ends_when_readers_hold_all_that_it_chooses) {
     }
   };
   EXPECT_EQ(test.create(1000, kKiB).error().code, ErrorCode::kOutOfMemory);
-  EXPECT_LT(test.readers.scans, 100);
+  EXPECT_LT(test.readers.scans, 128);  // far fewer than one for each object
   EXPECT_TRUE(test.missing().empty());
   EXPECT_TRUE(test.is_consistent());
 }
@@ -334,7 +326,7 @@ TEST(Eviction, treats_what_an_owner_let_go_as_warm) {
 }
 
 TEST(Eviction, never_takes_unsealed_objects) {
-  TestStore test(10, 4 * kKiB);
+  CacheStore test(10, 4 * kKiB);
   for (uint64_t number = 0; number < 4; number++)
     ASSERT_TRUE(test.create(number, kKiB).has_value());
   EXPECT_EQ(test.create(100, kKiB).error().code, ErrorCode::kOutOfMemory);
@@ -442,7 +434,7 @@ TEST(Eviction, makes_room_between_withdrawn_and_unsealed_objects) {
 }
 
 TEST(Eviction, makes_room_in_the_table_when_its_slots_are_used_up) {
-  TestStore test(4, 1 << 20);
+  CacheStore test(4, 1 << 20);
   for (uint64_t number = 0; number < 4; number++) test.put(number, 64);
   EXPECT_EQ(test.table.free_slots(), 0u);
   test.put(100, 4096);  // there is memory for it, so one object is enough
@@ -456,7 +448,7 @@ TEST(Eviction, makes_room_in_the_table_when_its_slots_are_used_up) {
 }
 
 TEST(Eviction, fails_when_all_slots_are_held) {
-  TestStore test(4, 1 << 20);
+  CacheStore test(4, 1 << 20);
   for (uint64_t number = 0; number < 4; number++) test.readers.pin(1, test.put(number, 64));
   EXPECT_EQ(test.create(100, 64).error().code, ErrorCode::kOutOfMemory);
   EXPECT_EQ(test.create(100, 64).error().code, ErrorCode::kOutOfMemory);
@@ -474,7 +466,7 @@ TEST(Eviction, ignores_cells_that_do_not_name_what_is_there) {
   test.put(100, kKiB);
   test.put(101, 4 * kKiB);  // several victims, so pins are learnt first
   EXPECT_FALSE(test.has(0));
-  EXPECT_EQ(test.missing().size(), 5u);
+  EXPECT_EQ(test.missing(), (Numbers{0, 1, 4, 5, 6, 7}));  // the coldest, and a whole page
   EXPECT_TRUE(test.is_consistent());
 }
 

@@ -35,8 +35,9 @@ struct FallbackStore : TestStore {
   }
   // Sealed, in the file.
   ObjectRef put_in_file(uint64_t number, uint64_t data_bytes) {
-    const auto created = store.create_in_file({numbered_id(number), data_bytes, 0, 1});
-    return store.seal(created.value().ref, 1).value().ref;
+    CreateSpec spec{numbered_id(number), data_bytes, 0, 1};
+    spec.attributes = attributes;
+    return store.seal(store.create_in_file(spec).value().ref, 1).value().ref;
   }
   uint64_t offset_of(uint64_t number) {
     return store.find_sealed(numbered_id(number)).value().offset;
@@ -86,6 +87,7 @@ TEST(Fallback, room_that_was_left_is_given_to_nobody_before_it_is_clean) {
 
 TEST(Fallback, the_oldest_make_room_in_the_file_but_not_those_that_somebody_holds) {
   FallbackStore test(3 * kGranule);
+  test.attributes = cache_attributes();
   const ObjectRef viewed = test.put_in_file(1, 10);
   test.put_in_file(2, 10);
   test.put_in_file(3, 10);
@@ -122,6 +124,7 @@ TEST(Fallback, only_copies_in_the_file_stay_until_storage_has_them) {
 
 TEST(Fallback, nothing_leaves_the_file_for_what_cannot_fit_beside_an_owners_object) {
   FallbackStore test(8 * kGranule, 8 * kGranule);
+  test.attributes = cache_attributes();
   for (uint64_t number = 0; number < 8; number++) test.put_in_file(number, kGranule);
   ASSERT_TRUE(test.store.pin(numbered_id(4), "owner"));
   for (int i = 0; i < 10; i++) {
@@ -356,10 +359,14 @@ TEST(Fallback, the_ledger_equals_a_recount_after_any_mix) {
   for (int step = 0; step < 30'000; step++) {
     const ObjectId id = any();
     const auto known = test.store.describe(id);
-    const uint64_t bytes = random() % (2 * kGranule);
+    CreateSpec spec{id, random() % (2 * kGranule), 0, 1};
+    if (random() % 2 == 0) spec.attributes = cache_attributes();
     switch (random() % 9) {
-      case 0: (void)test.store.create_in_file({id, bytes, 0, 1}); break;
-      case 1: (void)test.store.create({id, bytes % (2 * kKiB), 0, 1}); break;
+      case 0: (void)test.store.create_in_file(spec); break;
+      case 1:
+        spec.data_bytes %= 2 * kKiB;
+        (void)test.store.create(spec);
+        break;
       case 2:
         if (known && !known->sealed) (void)test.store.seal(known->placement.ref, 1);
         break;

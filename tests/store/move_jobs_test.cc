@@ -35,7 +35,6 @@ struct Sliding : TestStore {
     store.seal(object.ref, 1).value();
     store.remove(numbered_id(0));
     wanted = {numbered_id(2), store.ledger().free_bytes - 4096, 0, 1};
-    wanted.spares_only_copies = true;
   }
   Sliding(const Sliding&) = delete;
   Sliding& operator=(const Sliding&) = delete;

@@ -33,11 +33,9 @@ struct Known {
   bool is_removed = false;
   std::set<std::string> owners;
   std::multiset<SessionId> viewers;
-  bool was_made_kept = false;
 
   bool is_kept() const {
-    return is_sealed && !is_removed && role == CopyRole::kPrimary &&
-           (was_made_kept || placement.attributes.is_kept());
+    return is_sealed && !is_removed && role == CopyRole::kPrimary && placement.attributes.is_kept();
   }
 };
 
@@ -146,22 +144,6 @@ class RandomWalk : private StoreListener {
     return known.is_sealed && !known.is_kept() && known.owners.empty() && known.viewers.empty();
   }
 
-  // A cache object goes as a copy does, without moves to save it.
-  static bool is_only_copy(const Known& known) {
-    return known.role == CopyRole::kPrimary && !known.is_removed &&
-           (known.is_kept() || !known.placement.attributes.is_cache());
-  }
-  // A copy that was pulled again soon after its eviction may outrank an only copy.
-  bool is_clean(const Known& known) {
-    const Tier tier = test_.store.inventory().entry(known.placement.ref.slot).tier();
-    const bool is_wanted = known.role == CopyRole::kSecondary && tier == Tier::kWantedCopy;
-    return may_go(known) && !is_only_copy(known) && !is_wanted;
-  }
-  size_t count_only_copies() {
-    return static_cast<size_t>(std::ranges::count_if(
-        objects_, [this](const Known& known) { return is_only_copy(known) && is_here(known); }));
-  }
-
   // False for what was evicted in the call under way.
   bool is_here(const Known& known) {
     return test_.table.generation(known.placement.ref.slot) == known.placement.ref.generation;
@@ -196,7 +178,8 @@ class RandomWalk : private StoreListener {
                     static_cast<SessionId>(1 + random_() % kSessions),
                     random_() % 2 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary};
     spec.attributes =
-        AttributesRef({.retention = static_cast<Retention>(random_() % 3), .scope = random_() % 2});
+        AttributesRef({.retention = random_() % 3 == 0 ? Retention::kKeep : Retention::kCache,
+                       .scope = random_() % 2});
     // A client's create takes the id from a copy that is still being loaded.
     Known* const known = find(number);
     if (known != nullptr && !known->is_sealed && known->role == CopyRole::kSecondary) {
@@ -212,15 +195,8 @@ class RandomWalk : private StoreListener {
     };
     const bool is_bounded = random_() % 4 == 0;
     const auto evictions_max = is_bounded ? static_cast<uint32_t>(random_() % 4) : UINT32_MAX;
-    const bool fits_without_loss =
-        late_pins == 0 &&
-        fits_by_sliding(wanted, [this](const Known& each) { return is_clean(each); });
-    const size_t only_copies = count_only_copies();
     const auto created = test_.store.create(spec, evictions_max);
     test_.readers.on_scan = nullptr;
-    if (fits_without_loss) {
-      ASSERT_EQ(count_only_copies(), only_copies) << wanted;
-    }
     forget_evicted();
     if (created) {
       ASSERT_FALSE(exists);
@@ -237,7 +213,7 @@ class RandomWalk : private StoreListener {
         ASSERT_TRUE(is_bounded);
         return;
       }
-      ASSERT_FALSE(fits_by_sliding(wanted, may_go)) << wanted;
+      ASSERT_FALSE(fits_by_sliding(wanted)) << wanted;
     }
   }
 
@@ -251,18 +227,18 @@ class RandomWalk : private StoreListener {
     }
   }
 
-  // Whether it fits once the objects that `goes` names are gone and the others have slid down.
+  // Whether it fits once the objects that may go are gone and the others have slid down.
   // Objects under a lease may have to rest or not, and one that slides can leave a page less.
-  bool fits_by_sliding(uint64_t wanted, const auto& goes) {
-    return fits_by_sliding(wanted, goes, true) && fits_by_sliding(wanted, goes, false);
+  bool fits_by_sliding(uint64_t wanted) {
+    return fits_by_sliding(wanted, true) && fits_by_sliding(wanted, false);
   }
-  bool fits_by_sliding(uint64_t wanted, const auto& goes, bool do_leased_rest) {
+  bool fits_by_sliding(uint64_t wanted, bool do_leased_rest) {
     const auto rests = [&](const Known& known) {
       return do_leased_rest && has_moved_under_lease(known);
     };
     std::map<uint64_t, const Known*> staying;
     for (const Known& known : objects_) {
-      if (!goes(known) || rests(known)) staying[known.placement.offset] = &known;
+      if (!may_go(known) || rests(known)) staying[known.placement.offset] = &known;
     }
     if (staying.size() == kSlots) return false;
     uint64_t start = 0;
@@ -358,18 +334,10 @@ class RandomWalk : private StoreListener {
     if (known == nullptr || !known->is_sealed) return;
     const ObjectRef ref = known->placement.ref;
     const bool was_primary = known->role == CopyRole::kPrimary;
-    known->role = CopyRole::kPrimary;
-    switch (random_() % 4) {
-      case 0:
-        ASSERT_TRUE(test_.store.keep(ref).has_value());
-        known->was_made_kept = true;
-        return;
-      case 1: ASSERT_EQ(test_.store.promote(ref).has_value(), !was_primary); return;
-      default:
-        ASSERT_EQ(test_.store.demote(ref).has_value(), was_primary);
-        known->role = CopyRole::kSecondary;
-        known->was_made_kept = false;
-    }
+    const bool promotes = random_() % 2 == 0;
+    known->role = promotes ? CopyRole::kPrimary : CopyRole::kSecondary;
+    const auto changed = promotes ? test_.store.promote(ref) : test_.store.demote(ref);
+    ASSERT_EQ(changed.has_value(), promotes != was_primary);
   }
 
   void end_session() {

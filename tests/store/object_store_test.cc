@@ -90,7 +90,7 @@ TEST(ObjectStore, takes_the_all_zero_id) {
 }
 
 TEST(ObjectStore, takes_an_object_as_large_as_the_arena) {
-  TestStore test(10, kMiB);
+  CacheStore test(10, kMiB);
   const ObjectRef ref = test.put(1, kMiB);
   EXPECT_EQ(test.store.ledger().free_bytes, 0u);
   EXPECT_EQ(test.store.room().largest_free_bytes(), 0u);
@@ -357,7 +357,7 @@ TEST(ObjectStore, pins_for_owners_only_what_is_sealed) {
 }
 
 TEST(ObjectStore, forgets_owner_pins_with_their_object) {
-  TestStore test(10, kMiB);
+  CacheStore test(10, kMiB);
   test.put(1, 100);
   ASSERT_TRUE(test.store.pin(numbered_id(1), "job").has_value());
   test.store.remove(numbered_id(1));
@@ -368,7 +368,7 @@ TEST(ObjectStore, forgets_owner_pins_with_their_object) {
 }
 
 TEST(ObjectStore, holds_add_up_beside_owner_pins) {
-  TestStore test(10, kMiB);
+  CacheStore test(10, kMiB);
   const ObjectRef ref = test.create(1, 100).value().ref;
   EXPECT_FALSE(test.store.hold(ref));
   ASSERT_TRUE(test.store.seal(ref, 1));
@@ -414,7 +414,7 @@ TEST(ObjectStore, counts_the_views_of_an_object) {
 }
 
 TEST(ObjectStore, ignores_cells_that_do_not_name_what_is_there) {
-  TestStore test(4, kMiB);
+  CacheStore test(4, kMiB);
   const ObjectRef first = test.put(1, 100);
   const ObjectRef creating = test.create(2, 100).value().ref;
   for (const uint64_t word :
@@ -495,7 +495,7 @@ TEST(ObjectStore, removes_all_but_the_memory_that_is_read) {
 }
 
 TEST(ObjectStore, names_those_who_hold_memory_largest_first) {
-  TestStore test(20, kMiB);
+  CacheStore test(20, kMiB);
   const ObjectRef shared = test.put(1, 1024);
   const ObjectRef owned = test.put(2, 4096);
   const ObjectRef gone = test.put(3, 8192);
@@ -522,7 +522,7 @@ TEST(ObjectStore, names_those_who_hold_memory_largest_first) {
 }
 
 TEST(ObjectStore, names_the_daemon_apart_from_clients) {
-  TestStore test(20, kMiB);
+  CacheStore test(20, kMiB);
   const ObjectRef sent = test.put(1, 1024);
   const ObjectRef gone = test.put(2, 2048);
   ASSERT_TRUE(test.create(3, 65536, kPullSession, CopyRole::kSecondary).has_value());

@@ -37,31 +37,24 @@ struct Node : TestStore {
                                        .attributes = AttributesRef({.retention = retention})});
     return store.seal(created.value().ref, creator).value().ref;
   }
-  ObjectRef own(uint64_t number, Retention retention = Retention::kDefault) {
+  ObjectRef own(uint64_t number, Retention retention = Retention::kCache) {
     return add(number, CopyRole::kPrimary, retention);
   }
-  std::vector<ObjectRef> fill(uint64_t count, Retention retention = Retention::kDefault) {
+  std::vector<ObjectRef> fill(uint64_t count, Retention retention = Retention::kCache) {
     std::vector<ObjectRef> refs;
     refs.reserve(count);
     for (uint64_t number = 0; number < count; number++) refs.push_back(own(number, retention));
     return refs;
   }
-  ObjectRef get(uint64_t number) {
+  ObjectRef get(uint64_t number, Retention retention = Retention::kKeep) {
     if (const auto found = store.find_sealed(numbered_id(number))) return found->ref;
     pulls++;
-    return add(number, CopyRole::kSecondary, Retention::kDefault);
+    return add(number, CopyRole::kSecondary, retention);
   }
   uint64_t count_below(uint64_t end) {
     uint64_t count = 0;
     for (uint64_t number = 0; number < end; number++) count += has(number) ? 1U : 0U;
     return count;
-  }
-  // Makes a copy wanted: it is pulled, evicted and pulled again.
-  void want(uint64_t number) {
-    get(number);
-    own(fresh++);
-    EXPECT_FALSE(has(number));
-    get(number);
   }
 
   uint64_t now_ns = 0;
@@ -101,7 +94,7 @@ TEST(Recency, evicts_by_the_ages_that_objects_were_given) {
 
 TEST(Recency, is_kept_by_a_promotion) {
   Node node(3);
-  const ObjectRef copy = node.get(kRemote);
+  const ObjectRef copy = node.get(kRemote, Retention::kCache);
   node.fill(2);
   ASSERT_TRUE(node.store.promote(copy));
   node.own(node.fresh++);
@@ -109,10 +102,14 @@ TEST(Recency, is_kept_by_a_promotion) {
 }
 
 TEST(Recency, is_kept_by_a_spill) {
+  struct : TakenIds {
+    bool is_taken(const ObjectId&) const override { return false; }
+  } none;
   Node node(3);
-  const ObjectRef stale = node.own(0);
+  node.store.keep_only_copies(none);
+  const ObjectRef stale = node.own(0, Retention::kKeep);
   node.get(kRemote);
-  node.own(1);
+  node.own(1, Retention::kKeep);
   node.store.set_safety(stale, Safety::kBeingSpilled);
   node.store.set_safety(stale, Safety::kSpilled);
   node.own(node.fresh++);
@@ -169,7 +166,7 @@ TEST(Recency, does_not_take_a_lookup_for_the_read_of_a_prefetched_object) {
 
 TEST(NewCopies, displace_each_other_and_not_the_cache_objects_of_the_node) {
   Node node(32);
-  node.fill(24, Retention::kCache);
+  node.fill(24);
   for (uint64_t i = 0; i < 100; i++) node.get(kRemote + i);
   EXPECT_EQ(node.count_below(24), 24U);
   EXPECT_TRUE(node.is_consistent());
@@ -177,7 +174,7 @@ TEST(NewCopies, displace_each_other_and_not_the_cache_objects_of_the_node) {
 
 TEST(NewCopies, that_are_viewed_cost_only_their_own_room) {
   Node node(32);
-  node.fill(32, Retention::kCache);
+  node.fill(32);
   for (uint64_t i = 0; i < 100; i++) {
     const ObjectRef copy = node.get(kRemote + i);
     node.readers.release_all(1);
@@ -190,49 +187,15 @@ TEST(NewCopies, that_are_viewed_cost_only_their_own_room) {
 
 TEST(NewCopies, that_are_read_at_every_step_stay_among_cache_objects) {
   Node node(32);
-  node.fill(32, Retention::kCache);
-  for (int step = 0; step < 200; step++) {
-    node.get(kRemote);
-    node.own(node.fresh++, Retention::kCache);
-  }
-  EXPECT_EQ(node.pulls, 2U);
-}
-
-TEST(WantedCopies, outrank_stale_objects_but_not_kept_ones) {
-  Node node(32);
-  node.fill(8, Retention::kKeep);
-  for (int i = 0; i < 24; i++) node.own(node.fresh++);
+  node.fill(32);
   for (int step = 0; step < 200; step++) {
     node.get(kRemote);
     node.own(node.fresh++);
   }
   EXPECT_EQ(node.pulls, 2U);
-  EXPECT_EQ(node.count_below(8), 8U);
-  EXPECT_TRUE(node.is_consistent());
 }
 
-TEST(WantedCopies, leave_before_an_only_copy_of_similar_age) {
-  Node node(32);
-  node.fill(32);
-  node.want(kRemote);
-  const uint64_t before = node.count_below(32);
-  node.now_ns += 100 * kMs;
-  node.own(node.fresh++);
-  EXPECT_FALSE(node.has(kRemote));
-  EXPECT_EQ(node.count_below(32), before);
-}
-
-TEST(WantedCopies, leave_when_nobody_reads_them_although_cache_objects_make_room) {
-  Node node(32);
-  node.fill(32);
-  node.want(kRemote);
-  for (uint64_t number = 16; number < 32; number++) node.store.remove(numbered_id(number));
-  for (int i = 0; i < 4 * 32; i++) node.own(node.fresh++, Retention::kCache);
-  EXPECT_FALSE(node.has(kRemote));
-  EXPECT_TRUE(node.is_consistent());
-}
-
-TEST(WantedCopies, do_not_come_of_a_loop_over_more_than_the_arena) {
+TEST(NewCopies, of_a_loop_over_more_than_the_arena_stay_new) {
   Node node(32);
   node.fill(24);
   for (uint64_t i = 0; i < 300; i++) node.get(kRemote + i % 64);

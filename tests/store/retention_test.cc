@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/store/retention_test.cc -- which objects the store drops: kept ones never, cache ones
-// first.
+// tests/store/retention_test.cc -- which objects the store drops: cache objects, and no others.
 //
 // Method: stores of a few KiB that are filled, and then asked for one more object.
 #include <gtest/gtest.h>
@@ -39,15 +38,14 @@ struct Store : TestStore {
   NoneTaken none;
 };
 
-TEST(Retention, cache_objects_go_first_and_kept_ones_never) {
+TEST(Retention, cache_objects_go_and_kept_ones_never) {
   Store test(64, 3 * kKiB);
   test.add(1, kKeep);
-  test.add(2, kDefault);
+  test.put(2, kKiB);  // without attributes
   test.add(3, kCache);
   test.add(4, kKeep);
   EXPECT_TRUE(test.has(2));
   EXPECT_FALSE(test.has(3));
-  test.add(5, kKeep);
   EXPECT_FALSE(test.has_room());
   EXPECT_EQ(test.store.ledger().kept, (Holding{3, 3 * kKiB}));
   EXPECT_TRUE(test.is_consistent());
@@ -79,13 +77,12 @@ TEST(Retention, only_a_primary_is_kept) {
   EXPECT_TRUE(test.has_room());
 }
 
-TEST(Retention, a_plain_object_that_was_made_kept_stays_so_when_it_leaves_the_fallback_file) {
+TEST(Retention, a_kept_object_stays_in_the_fallback_file_and_when_it_has_left_that) {
   Store test(64, kKiB);
   test.store.file().set_capacity(FileRoom::kGranuleBytes);
-  const ObjectRef in_file = test.store.create_in_file(Store::spec(1, kDefault)).value().ref;
+  const ObjectRef in_file = test.store.create_in_file(Store::spec(1, kKeep)).value().ref;
   ASSERT_TRUE(test.store.seal(in_file, 1));
-  ASSERT_TRUE(test.store.keep(in_file));
-  EXPECT_FALSE(test.store.create_in_file(Store::spec(2, kDefault)));
+  EXPECT_FALSE(test.store.create_in_file(Store::spec(2, kKeep)));
   ASSERT_EQ(test.store.file().list_movable(10).size(), 1u);
   ASSERT_TRUE(
       test.store.file().end_move(in_file, test.store.file().begin_move(in_file).value().ref));
@@ -109,7 +106,7 @@ TEST(Retention, a_kept_object_leaves_memory_once_storage_has_it) {
 TEST(Retention, cache_objects_wait_for_storage_unless_it_fails) {
   Store test(64, 3 * kKiB);
   test.store.keep_only_copies(test.none);
-  test.add(1, kDefault);
+  test.add(1, kKeep);
   test.add(2, kCache);
   test.add(3, kCache);
   EXPECT_FALSE(test.has_room());

@@ -35,8 +35,12 @@ class NoneTaken : public TakenIds {
 
 // Full of objects of 1 KiB, whose numbers are their places.
 struct LargeStore : TestStore {
-  explicit LargeStore(CopyRole role = CopyRole::kPrimary)
-      : TestStore(kObjects + 1000, kObjects * kKiB) {
+  enum Kind : uint8_t { kCache, kCopies, kKept, kForStorage };
+
+  explicit LargeStore(Kind kind = kCache) : TestStore(kObjects + 1000, kObjects * kKiB) {
+    const CopyRole role = kind == kCopies ? CopyRole::kSecondary : CopyRole::kPrimary;
+    if (kind == kCache) attributes = cache_attributes();
+    if (kind == kForStorage) store.keep_only_copies(none);
     for (uint32_t number = 0; number < kObjects; number++) refs.push_back(put(number, kKiB, role));
   }
   void shuffle_uses() {
@@ -55,7 +59,6 @@ struct LargeStore : TestStore {
     }
     for (uint32_t number = 0; number < kObjects; number += 20) store.withdraw(numbered_id(number));
     store.reaper().reap();
-    store.keep_only_copies(none);
   }
   // Calls `slice` until it returns true, and returns how often.
   int in_slices(const std::function<bool()>& slice) {
@@ -94,8 +97,8 @@ struct LargeStore : TestStore {
 };
 
 TEST(Slices, a_long_clean_range_is_the_one_that_a_single_call_chooses) {
-  LargeStore whole(CopyRole::kSecondary);
-  LargeStore sliced(CopyRole::kSecondary);
+  LargeStore whole(LargeStore::kCopies);
+  LargeStore sliced(LargeStore::kCopies);
   whole.shuffle_uses();
   sliced.shuffle_uses();
   ASSERT_TRUE(whole.create(kNew, 20'000 * kKiB));
@@ -107,7 +110,7 @@ TEST(Slices, a_long_clean_range_is_the_one_that_a_single_call_chooses) {
 }
 
 TEST(Slices, a_range_is_found_although_its_ends_are_deleted_during_the_search) {
-  LargeStore test(CopyRole::kSecondary);
+  LargeStore test(LargeStore::kCopies);
   test.between = [&](int call) {
     if (call > 2) return;
     for (uint32_t number = 4000; number < 4200; number++) test.store.withdraw(numbered_id(number));
@@ -118,7 +121,7 @@ TEST(Slices, a_range_is_found_although_its_ends_are_deleted_during_the_search) {
 }
 
 TEST(Slices, a_hopeless_create_disturbs_nothing_and_is_explained) {
-  LargeStore test;
+  LargeStore test(LargeStore::kKept);
   test.split_by_views();
   const uint64_t disturbed = test.disturbed();
   EXPECT_LT(test.create_in_slices(1024 * kKiB), -2);
@@ -148,12 +151,11 @@ TEST(Slices, many_views_are_sorted_in_slices_and_not_again_while_nothing_changes
 
 // Each bit of `pattern` says whether one scan of the pins finds a view in the middle of the arena.
 TEST(Slices, a_create_that_lost_a_race_with_a_view_does_not_fail_the_next) {
-  for (const bool may_drop : {false, true}) {
+  for (const bool is_cache : {false, true}) {
     int races_lost = 0;
     for (uint32_t pattern = 0; pattern < 4096; pattern++) {
       TestStore test(64, 16 * kKiB);
-      NoneTaken none;
-      if (!may_drop) test.store.keep_only_copies(none);
+      if (is_cache) test.attributes = cache_attributes();
       for (uint32_t number = 0; number < 16; number++) test.put(number, kKiB);
       for (uint32_t number = 0; number < 16; number++) {
         if (number % 4 != 3) test.store.withdraw(numbered_id(number));
@@ -166,7 +168,7 @@ TEST(Slices, a_create_that_lost_a_race_with_a_view_does_not_fail_the_next) {
         if (slot && (bits & 1U) != 0) test.readers.pin(1, {*slot, test.table.generation(*slot)});
         bits >>= 1U;
       };
-      const CreateSpec spec{numbered_id(kNew), (may_drop ? 16 : 12) * kKiB, 0, 1};
+      const CreateSpec spec{numbered_id(kNew), (is_cache ? 16 : 12) * kKiB, 0, 1};
       if (test.store.create(spec, UINT32_MAX, Search::kQuick)) continue;
       races_lost++;
       bits = 0;
@@ -177,7 +179,7 @@ TEST(Slices, a_create_that_lost_a_race_with_a_view_does_not_fail_the_next) {
 }
 
 TEST(Slices, many_unsealed_objects_divide_the_arena_too) {
-  TestStore test(kObjects, kObjects * kKiB);
+  CacheStore test(kObjects, kObjects * kKiB);
   for (uint32_t number = 0; number < kObjects; number++) {
     const ObjectRef ref = test.create(number, kKiB).value().ref;
     if (number % 8 != 0) test.store.seal(ref, 1).value();
@@ -210,8 +212,8 @@ TEST(Slices, the_walk_past_cold_objects_that_must_stay_misses_no_other) {
 
 TEST(Slices, room_is_made_while_the_store_changes_at_random) {
   std::mt19937_64 random(test_seed());
-  for (const CopyRole role : {CopyRole::kPrimary, CopyRole::kSecondary}) {
-    LargeStore test(role);
+  for (const auto kind : {LargeStore::kCache, LargeStore::kCopies}) {
+    LargeStore test(kind);
     test.shuffle_uses();
     // One gap of 12,000 KiB, and thousands of short ones.
     for (uint32_t number = 12'000; number < kObjects; number += 5) {
@@ -231,8 +233,7 @@ TEST(Slices, room_is_made_while_the_store_changes_at_random) {
 
 TEST(Slices, spills_for_a_large_create_are_chosen_as_in_a_single_call) {
   for (const bool is_hemmed_in : {false, true}) {
-    LargeStore test;
-    test.store.keep_only_copies(test.none);
+    LargeStore test(LargeStore::kForStorage);
     for (uint32_t number = 0; is_hemmed_in && number < 20'000; number += 4) {
       test.store.pin(numbered_id(number), "job").value();
     }
@@ -249,7 +250,7 @@ TEST(Slices, spills_for_a_large_create_are_chosen_as_in_a_single_call) {
 }
 
 struct Queued : LargeStore {
-  Queued() { split_by_views(); }
+  Queued() : LargeStore(kForStorage) { split_by_views(); }
   void submit(uint64_t tag, uint64_t bytes, uint64_t deadline_ns, SessionId creator = 1) {
     const CreateSpec spec{numbered_id(kNew + tag), bytes, 0, creator};
     const auto outcome = admission.submit(spec, {nullptr, tag}, now_ns, deadline_ns);
@@ -403,7 +404,7 @@ TEST(Slices, a_recount_follows_what_happens_between_its_slices) {
         case 0: test.store.withdraw(numbered_id(number)); break;
         case 1: test.store.hold(ref); break;
         case 2: test.store.release_hold(test.refs[number - number % 2]); break;
-        case 3: test.store.keep(ref); break;
+        case 3: test.store.promote(ref); break;
         case 4: test.store.demote(ref); break;
         case 5: ASSERT_TRUE(test.create(kNew + 500 * round + i, 64)); break;
         default: test.put(kNew + 500 * round + i, 2 * kKiB);

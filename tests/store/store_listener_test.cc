@@ -58,9 +58,9 @@ class Watcher : public StoreListener {
   const ObjectTable& table_;
 };
 
-struct WatchedStore : TestStore {
+struct WatchedStore : CacheStore {
   WatchedStore(uint32_t slot_count, uint64_t arena_bytes)
-      : TestStore(slot_count, arena_bytes), watcher(table) {
+      : CacheStore(slot_count, arena_bytes), watcher(table) {
     store.listeners().add(watcher);
   }
   // Creates, and shows a part.

@@ -40,7 +40,9 @@ class Succession : public testing::Test {
 TEST_F(Succession, keeps_place_version_role_and_state) {
   old_.put(1, kBytes);
   old_.put(2, 100, CopyRole::kSecondary);
-  ASSERT_TRUE(old_.store.keep(old_.put(3, kBytes)));
+  old_.attributes = cache_attributes();
+  old_.put(3, kBytes);
+  old_.attributes = {};
   old_.put(4, kBytes);
   ASSERT_TRUE(old_.store.pin(numbered_id(4), "owner"));
   old_.put(5, kBytes);
@@ -64,12 +66,25 @@ TEST_F(Succession, keeps_place_version_role_and_state) {
 }
 
 TEST_F(Succession, keeps_the_order_of_eviction) {
+  old_.attributes = cache_attributes();
   for (uint64_t number = 0; number < 8; number++) old_.put(number, kBytes);
   ASSERT_TRUE(old_.store.find_sealed(numbered_id(0)));
   hand_over();
   new_.put(100, kBytes);
   EXPECT_TRUE(new_.has(0));
   EXPECT_FALSE(new_.has(1));
+}
+
+// An earlier release saves an object without options so.
+TEST_F(Succession, keeps_an_object_without_attributes_that_was_not_saved_as_kept) {
+  old_.put(1, kArenaBytes);
+  save();
+  objects_.at(0).is_kept = false;
+  Adoption adoption = new_.store.adopt(saved_);
+  ASSERT_TRUE(adoption.add(objects_[0]));
+  adoption.finish(kNowNs);
+  EXPECT_FALSE(new_.create(2, kBytes));
+  EXPECT_TRUE(new_.has(1));
 }
 
 TEST_F(Succession, leaves_no_old_sighting_valid_but_for_the_same_object) {

@@ -11,6 +11,8 @@
 
 namespace obj {
 
+inline AttributesRef cache_attributes() { return AttributesRef({.retention = Retention::kCache}); }
+
 struct TestStore {
   static constexpr uint64_t kSeed = 4711;
 
@@ -21,7 +23,9 @@ struct TestStore {
 
   Result<Placement> create(uint64_t number, uint64_t data_bytes, SessionId session = 1,
                            CopyRole role = CopyRole::kPrimary) {
-    return store.create({numbered_id(number), data_bytes, 0, session, role});
+    CreateSpec spec{numbered_id(number), data_bytes, 0, session, role};
+    spec.attributes = attributes;
+    return store.create(spec);
   }
   // Creates and seals; the store must have room.
   ObjectRef put(uint64_t number, uint64_t data_bytes, CopyRole role = CopyRole::kPrimary) {
@@ -40,6 +44,14 @@ struct TestStore {
   ObjectTable table;
   FakeReaders readers;
   ObjectStore store;
+  AttributesRef attributes;  // of what create() and put() make
+};
+
+// Its objects are cache objects, which it may evict.
+struct CacheStore : TestStore {
+  CacheStore(uint32_t slot_count, uint64_t arena_bytes) : TestStore(slot_count, arena_bytes) {
+    attributes = cache_attributes();
+  }
 };
 
 }  // namespace obj

@@ -12,18 +12,13 @@ namespace {
 
 constexpr uint64_t kKiB = 1024;
 
-class Withholding : public ::testing::Test, public TestStore {
+class Withholding : public ::testing::Test, public CacheStore {
  protected:
-  Withholding() : TestStore(64, 8 * kKiB) {}
+  Withholding() : CacheStore(64, 8 * kKiB) {}
   void TearDown() override { EXPECT_TRUE(is_consistent()); }
 
   Placement put_kept(uint64_t number, uint64_t data_bytes = kKiB) {
-    const auto created =
-        store.create({.id = numbered_id(number),
-                      .data_bytes = data_bytes,
-                      .metadata_bytes = 0,
-                      .creator = 1,
-                      .attributes = AttributesRef(Attributes{.retention = Retention::kKeep})});
+    const auto created = store.create({numbered_id(number), data_bytes, 0, 1});
     return store.seal(created.value().ref, 1).value();
   }
 
