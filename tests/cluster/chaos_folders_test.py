@@ -110,7 +110,8 @@ class Run:
         node.start()
         self.must_replace_all = True
         self.tally["killed nodes"] += 1
-        wait_until(lambda: all(each.works("ls", "--limit", "1") for each in self.nodes))
+        wait_until(lambda: all(each.works("ls", "--partial", "--limit", "1")
+                               for each in self.nodes))
 
 
 def content(path, put):
