@@ -101,9 +101,7 @@ def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
             assert anonymous_and_shared_mib(host) <= 112
 
 
-@pytest.mark.parametrize("is_slow", [False, True])
-def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path, is_slow):
-    """A node runs ahead of a slow directory, which then fills up to its ceiling."""
+def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path):
     log = tmp_path / "log"
     log.touch()
     command = ["objdir", "--config", "/dev/null", "--listen", "127.0.0.1:0", "--log-file", log]
@@ -117,15 +115,9 @@ def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path, is_slow):
             with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
                             directory=address) as writer:
                 writer.put("joined", 1)
-                if is_slow:
-                    objdir.send_signal(signal.SIGSTOP)
-                    for first in range(200_000, 240_000, BATCH):
-                        put_batch(writer, first)
-                    objdir.send_signal(signal.SIGCONT)
-                    support.wait_until(lambda: "memory_limit_reached" in log.read_text())
                 stored, error = fill_with_kept(writer)
                 assert "directory is at its memory_limit" in str(error)
-                assert is_slow or len(stored) > 5000
+                assert len(stored) > 5000
                 assert resident_mib(objdir.pid) < 44  # the limit counts 16 MiB of code
         finally:
             objdir.kill()

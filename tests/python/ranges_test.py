@@ -187,7 +187,8 @@ def test_lookups_can_be_awaited_and_cancelled():
         with stopped(holder):
             assert asyncio.run(reader.aio.lookup(keys[:1], 0.1))[0].exists is None
             asyncio.run(cancel_lookups(reader))
-            reader.put("after", b"")
+            with pytest.raises(objd.UnavailableError):  # and not LimitError
+                reader.put("after", b"", miss_fast=True)
 
 
 def test_close_interrupts_a_read(nodes):

@@ -153,7 +153,7 @@ def test_a_piece_is_filled_in_place_and_read_by_ranges_without_a_copy(nodes):
                 data[-1] = number
             step = next(steps)
             assert step.read_range(0, MIB - 1, 1) == bytes([number])
-            assert step.keys[0] not in nodes[1]
+            assert not is_here(nodes[1], step.keys[0])
         assert nodes[2].get_buffer(step.keys[0])[-1] == step.get_buffer()[-1] == 5
         with pytest.raises(ValueError, match="rank 1 is outside"):
             step.get(1)
@@ -524,7 +524,7 @@ def test_pieces_come_ahead_only_as_far_as_they_fit(cluster, nodes):
     def pulled():
         return cluster[2].cluster()["pulled_bytes"]
 
-    nodes[2].put("plain", large(1, 5 * MIB), cache=True)
+    nodes[2].put("plain", large(1, 5 * MIB))
     before, steps = pulled(), reader(nodes[2])
     ranks = [Background(lambda rank=rank: write(nodes[rank], [large(rank, 2 * MIB)] * 10, rank=rank,
                                                 ranks=2, depth=6)) for rank in range(2)]
@@ -548,6 +548,32 @@ def test_a_side_hears_of_the_loss_of_the_only_other_node(dies):
         daemons[dies].kill()
         with pytest.raises(objd.LostError):
             next(steps) if dies == "writer" else stream.put(1)
+
+
+def test_a_new_run_takes_the_place_of_one_whose_head_is_lost() -> None:
+    with Cluster(net_devices="lo", same_host="off") as two:
+        two.add_directory(node_loss_timeout_s=1)
+        dying, living = two.add(), two.add()
+        stream = writer(dying.store)
+        stream.put("old")
+        dying.kill()
+        wait_until(lambda: b"stream/field/head" in living.run("ls", "--lost", "--partial"))
+        steps = reader(living.store)
+        write(living.store, ["new"])
+        assert read(steps) == [["new"]]
+
+
+def test_a_lost_piece_fails_its_step_while_another_rank_is_late() -> None:
+    with Cluster(net_devices="lo", same_host="off") as two:
+        two.add_directory(node_loss_timeout_s=1)
+        dying, living = two.add(), two.add()
+        ranks = [writer(living.store, rank=0, ranks=2), writer(dying.store, rank=1, ranks=2)]
+        steps = reader(living.store)
+        ranks[1].put(0)
+        dying.kill()
+        wait_until(lambda: b"/step/0/1" in living.run("ls", "--lost", "--partial"))
+        with pytest.raises(objd.LostError, match="piece of rank 1: the piece was lost"):
+            next(steps)
 
 
 def test_a_reader_that_fails_before_any_writer_leaves_its_place(nodes):

@@ -149,8 +149,8 @@ class Calls:
         # Of a repeated key, the first page is stored.
         first = {name: index for index, name in reversed(list(enumerate(call.names)))}
         indices = sorted(first.values())
-        # The puts themselves tell which pages other nodes have, so the directory is asked first only
-        # to save copies from a device. This node's answer shows that the daemon is not frozen.
+        # The puts themselves tell which pages other nodes have, so the directory is asked first
+        # only to save copies from a device. This node's answer shows that objd is not frozen.
         found = dict(zip(indices, await self._look_up(session, (call.names[n] for n in indices),
                                                       is_local=not call.pages.streams.devices)))
         await self._put(session, call, [n for n in found if not found[n].exists], replace=False)
