@@ -33,12 +33,7 @@ class Exceptions {
       } else if (call.kind == Call::Kind::kDelete ||
                  (call.attributes.is_replacing && !call.has_failed_cleanly())) {
         for (const Call* put : puts_of(call.name)) {
-          // A plain put asks nobody for its version, which may thus be below that of a replace. Its
-          // node may also have the replace staged, and publish that later.
-          const bool is_older =
-              put->is_plain() && (put->sealed_version < call.sealed_version ||
-                                  (call.holders_at(put->begin).nodes & only(put->node)) != 0);
-          if (put != &call && (put->begin < call.acts_until || is_older)) add_removal(*put, call);
+          if (put != &call && put->begin < call.acts_until) add_removal(*put, call);
         }
       }
     }
@@ -63,24 +58,9 @@ class Exceptions {
             std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
   }
 
-  // No leader had heard of the put, and its node was cut off or the leader knew another put.
-  bool exception_2(const Call& put, const Call& removal) const {
-    if (removal.kind == Call::Kind::kEndScope || put.attributes.is_replacing) return false;
-    // A reader by ticket may have reported its own copy, but not the one on the put's node.
-    if (put.heard_at < removal.begin)
-      return put.is_plain() && is_cut_off(put.node, put.begin, removal.end);
-    const bool is_node_cut_off = any_absence(put.node, [&](const Absence& each) {
-      return each.has_cause && each.begin < removal.end && removal.begin < each.end;
-    });
-    return is_node_cut_off || std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
-             return other != &put && other != &removal && may_be_known(*other, removal);
-           });
-  }
-
-  // All holders of `old` were lost while the exclusive or conditional `put` was decided.
+  // All holders of `old` were lost while `put` was decided.
   bool exception_4(const Call& old, const Call& put) const {
-    return (put.attributes.is_exclusive || put.is_conditional) &&
-           are_holders_lost(old, put.begin, put.end);
+    return (put.is_plain() || put.is_conditional) && are_holders_lost(old, put.begin, put.end);
   }
 
   // A holder was absent from the removal until the directory lost its disk, or the other way round.
@@ -122,22 +102,12 @@ class Exceptions {
     return may_be_deleted(put, time) || has_removal(put, Call::Kind::kPut, time);
   }
 
-  // An exclusive or conditional put may have superseded it, or removed it by failing.
+  // A later put may have been granted its name.
   bool may_give_way(const Call& put, Time time) const {
     return std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
-      return other != &put && other->begin < time &&
-             ((!other->has_failed_cleanly() && exception_4(put, *other)) || fails_on(*other, put));
+      return other != &put && other->begin < time && !other->has_failed_cleanly() &&
+             exception_4(put, *other);
     });
-  }
-  // The comparison has failed on a plain put of its node, which a replace hid.
-  bool fails_on(const Call& step, const Call& put) const {
-    return put.is_plain() && step.expected &&
-           (step.outcome == session::Outcome::kExists || step.is_unknown) &&
-           (holders_during(put, step.begin, step.end) & only(step.node)) != 0 &&
-           std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
-             return other->attributes.is_replacing && !other->has_failed_cleanly() &&
-                    holders_during(*other, step.begin - kDetection, step.end) != 0;
-           });
   }
   static NodeSet holders_during(const Call& put, Time from, Time to) {
     NodeSet nodes = put.holders_at(from).nodes;
@@ -256,17 +226,6 @@ class Exceptions {
              const auto heard = death.heard_at.find(giver);
              return heard == death.heard_at.end() || after_release.since < heard->second;
            });
-  }
-
-  // Whether the leader may have known the put when the removal came.
-  bool may_be_known(const Call& put, const Call& removal) const {
-    if (put.begin > removal.end) return false;
-    if (put.holders.empty()) return put.is_ok() && put.end >= removal.begin;  // removed in its step
-    if (put.holders.front().since > removal.end + kDetection) return false;
-    // It remembers a put that went with its node, and hears of any other departure soon.
-    const Holders last = put.holders_at(removal.begin);
-    if (last.nodes != 0 || last.is_by_kill || last.since == 0) return true;
-    return last.since > last_recovery(removal.begin);
   }
 
   const History& history_;

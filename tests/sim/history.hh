@@ -84,12 +84,12 @@ struct Call {
   // A put.
   Attributes attributes{};
   bool is_conditional = false;
-  bool is_visible = false;
+  bool misses_fast = false;
+  bool is_inline = false;
   bool is_published = false;  // a node has served it as its primary copy
   uint64_t if_version = 0;
   std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0
   std::optional<uint32_t> based_on{};  // of a counter's step: the put whose value it has read
-  Time heard_at = kNever;              // by then a leader has certainly had its report
   std::vector<Holders> holders{};
   NodeSet readers = 0;
   Time pulled_until = 0;  // when a reader's node last had a copy
@@ -114,11 +114,9 @@ struct Call {
   bool has_failed() const { return outcome && !is_ok(); }
   bool has_failed_cleanly() const { return has_failed() && !is_unknown; }
   bool is_read() const { return kind >= Kind::kGet; }
-  bool is_plain() const {
-    return kind == Kind::kPut && !attributes.is_replacing && !attributes.is_exclusive;
-  }
+  bool is_plain() const { return kind == Kind::kPut && !attributes.is_replacing; }
   // Whether it succeeds only if there is no object.
-  bool needs_absence() const { return attributes.is_exclusive || (is_conditional && !expected); }
+  bool needs_absence() const { return is_plain() || (is_conditional && !expected); }
   Holders holders_at(Time time) const {
     Holders found;
     for (const Holders& each : holders) {
@@ -203,12 +201,12 @@ inline std::string call_text(const Call& call) {
 
 inline std::string options_text(const Call& call) {
   std::string text;
-  if (call.attributes.is_exclusive) text += ", exclusive";
+  if (call.is_inline) text += ", inline";
   if (call.attributes.is_replacing && !call.is_conditional) text += ", replacing";
   if (call.is_conditional) {
     text += call.expected ? ", if #" + std::to_string(*call.expected) : ", if there is none";
   }
-  if (call.is_visible) text += ", visible";
+  if (call.misses_fast) text += ", miss_fast";
   if (call.is_in_multi_get) text += ", in a multi-get";
   if (call.after) text += ", newer than " + std::to_string(*call.after);
   if (call.is_follower) text += ", of a follower";

@@ -44,6 +44,7 @@ gtest_programs += {
     'whole_storage',
     'whole_hops',
     'whole_tickets',
+    'whole_turns',
     'whole_window',
     'whole_workload',
   ],

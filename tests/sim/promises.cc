@@ -49,7 +49,8 @@ class Promises : private Exceptions {
       check_not_freed(call);
       check_one_winner(call);
       check_step(call);
-      check_visible(call);
+    } else if (call.is_plain() && call.outcome == session::Outcome::kExists) {
+      check_refusal(call);
     } else if (call.read) {
       check_version(call);
       check_not_removed(call, calls_.at(*call.read));
@@ -62,11 +63,7 @@ class Promises : private Exceptions {
 
   // ---- writes
 
-  // Plain puts of one name all succeed, so a name that has no replace has no order of them.
   void check_order(const Calls& calls) {
-    const auto replaces = [](const Call* call) { return call->attributes.is_replacing; };
-    if (std::ranges::any_of(calls, &Call::is_plain) && std::ranges::none_of(calls, replaces))
-      return;
     WriteOrder order(*this);
     const Call* const misfit = order.first_misfit(calls);
     if (misfit == nullptr) return;
@@ -78,22 +75,6 @@ class Promises : private Exceptions {
 
   void check_step(const Call& put) {
     if (!put.based_on || put.based_on == put.expected) return;
-    // The replace that the get has read hid the plain put only until its delete.
-    const Call& read = calls_.at(*put.based_on);
-    if (put.expected && calls_.at(*put.expected).is_plain() && read.attributes.is_replacing &&
-        may_be_deleted(read, put.end)) {
-      return;
-    }
-    // Another comparison has hidden the plain put that the get has read, before this one came.
-    const auto has_hidden_it = [&](const Call* other) {
-      return other != &put && other->node == put.node && other->expected &&
-             other->outcome == session::Outcome::kExists && read.begin < other->end &&
-             other->end < put.end;
-    };
-    if (read.is_plain() && read.node == put.node &&
-        std::ranges::any_of(puts_of(put.name), has_hidden_it)) {
-      return;
-    }
     report("a step builds on the value that it replaces", put, "succeeded" + options_text(put));
   }
 
@@ -163,23 +144,19 @@ class Promises : private Exceptions {
            "is left on " + nodes_text(after.nodes) + " at " + time_text(at), at);
   }
 
-  // A put that the leader had heard of, and that stays, hides a later plain one.
-  void check_visible(const Call& put) {
-    if (!put.is_visible || is_requested(put, put.end) || may_give_way(put, put.end)) return;
-    for (const Call* first : puts_of(put.name)) {
-      const auto is_present = [&](uint32_t node) { return !was_absent(node, put.begin, put.end); };
-      if (std::max(first->end, first->heard_at) < put.begin &&
-          first->sealed_version < put.sealed_version && must_exist(*first, put.end) &&
-          std::ranges::all_of(nodes_in(holders_during(*first, put.begin, put.end)), is_present)) {
-        return report("a visible put is shown", put, "succeeded behind " + call_text(*first));
-      }
-    }
+  // A put that is only being filled, or waits for its turn, may never exist.
+  void check_refusal(const Call& put) {
+    const bool has_cause = std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
+      const bool may_have_stood = other->is_published || !other->has_failed_cleanly();
+      return other != &put && other->begin < put.end && (may_have_stood || put.misses_fast);
+    });
+    if (!has_cause) report("a refused put's name has existed", put, answer_text(put));
   }
 
   void check_one_winner(const Call& later) {
-    if (!later.attributes.is_exclusive) return;
+    if (!later.is_plain()) return;
     for (const Call* earlier : puts_of(later.name)) {
-      if (!earlier->attributes.is_exclusive || !earlier->is_ok() || earlier->end >= later.end) {
+      if (!earlier->is_plain() || !earlier->is_ok() || earlier->end >= later.end) {
         continue;
       }
       // Of two concurrent puts, either may have been decided first.
@@ -189,7 +166,7 @@ class Promises : private Exceptions {
                 may_give_way(first, second.end));
       };
       if (makes_room(*earlier, later) || makes_room(later, *earlier)) continue;
-      report("one exclusive put wins", later, "won after " + call_text(*earlier));
+      report("one put wins", later, "won after " + call_text(*earlier));
     }
   }
 
@@ -217,8 +194,7 @@ class Promises : private Exceptions {
       // The end of a scope waits until the objects are freed, and not for the reports of that.
       if (removal->kind == Call::Kind::kEndScope && read.kind == Call::Kind::kLookup) continue;
       if (read.kind == Call::Kind::kLookup && awaits_report(put, *removal, read)) continue;
-      if (exception_1(put, *removal, read) || exception_2(put, *removal) ||
-          exception_5(put, *removal, read)) {
+      if (exception_1(put, *removal, read) || exception_5(put, *removal, read)) {
         continue;
       }
       return report(removal->kind == Call::Kind::kPut ? "nothing replaced is read again"
@@ -252,11 +228,11 @@ class Promises : private Exceptions {
     }
   }
 
-  // After a recovery, nobody reads a put that an exclusive put has superseded.
+  // After a recovery, nobody reads a put whose name was granted again.
   void check_winner_is_read(const Call& get, const Call& put) {
-    if (!get.must_find || !put.attributes.is_exclusive || !put.is_ok()) return;
+    if (!get.must_find || !put.is_plain() || !put.is_ok()) return;
     for (const Call* winner : puts_of(get.name)) {
-      if (!winner->attributes.is_exclusive || winner->begin < put.end) continue;
+      if (!winner->is_plain() || winner->begin < put.end) continue;
       if (!must_exist(*winner, get.end) || is_requested(put, winner->end)) continue;
       if (is_wiped(put.begin, get.begin)) continue;  // exception 5
       return report("all nodes read the winner", get,
@@ -266,8 +242,6 @@ class Promises : private Exceptions {
 
   // A replace leaves no gap, so a read finds the put or one that has replaced it.
   void check_found(const Call& read) {
-    // A standby, or a leader that never saw the lost holders, knows no better.
-    if (!read.must_find && was_absent(read.node, read.begin, read.end)) return;
     // Exception 5: a node has missed the end of a scope, so the others wait for a put that they
     // refuse.
     const auto has_returned = [&](const Call* put) {
@@ -284,22 +258,12 @@ class Promises : private Exceptions {
                (are_holders_lost(*put, read.begin, read.end) || is_wiped(put->begin, read.end))));
     };
     for (const Call* put : puts_of(read.name)) {
-      if (!put->is_ok() || std::max(put->end, put->heard_at) > read.begin || may_be_gone(put) ||
+      if (!put->is_ok() || put->end > read.begin || may_be_gone(put) ||
           std::ranges::any_of(removals_of(*put), may_be_gone)) {
         continue;
       }
-      if (!read.must_find && was_hidden(*put, read.end)) continue;
       return report("a kept object is not absent", read, "missed #" + std::to_string(put->number));
     }
-  }
-
-  // A comparison has failed on it, so its node withholds it until it has asked the leader again.
-  bool was_hidden(const Call& put, Time before) const {
-    return put.is_plain() && std::ranges::any_of(puts_of(put.name), [&](const Call* step) {
-             return step->node == put.node && step->expected &&
-                    step->outcome == session::Outcome::kExists && put.begin < step->end &&
-                    step->begin < before;
-           });
   }
 
   void report(const std::string& promise, const Call& call, const std::string& what, Time at = 0) {

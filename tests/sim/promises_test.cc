@@ -48,7 +48,6 @@ class Checker : public ::testing::Test {
   }
   Call& put(uint32_t node = 1) {
     Call& call = add(Call::Kind::kPut, node);
-    call.heard_at = call.end;
     call.holders = {{.since = call.begin + 1, .nodes = only(node)}};
     return call;
   }
@@ -279,16 +278,14 @@ TEST_F(Checker, exception_1_ends_when_the_node_has_joined) {
   EXPECT_EQ(broken(), Broken{kReplaced});
 }
 
-TEST_F(Checker, exception_2_covers_only_a_put_that_the_leader_has_not_heard_of) {
+TEST_F(Checker, a_delete_removes_the_put_of_a_node_that_was_cut_off) {
+  const Call& old = put(3);
   Absence& absence = cut_off(3);
-  Call& unheard = put(3);
   erase();
-  unheard.heard_at = absence.end = later();
-  get(&unheard);
-  EXPECT_EQ(broken(), Broken{});
-  erase();
-  get(&unheard);
-  EXPECT_EQ(broken(), Broken{kDeleted});
+  absence.end = later();
+  get(&old);
+  const Broken found = broken();
+  EXPECT_EQ(std::ranges::count(found, kDeleted), 1);
 }
 
 TEST_F(Checker, exception_3_begins_when_the_job_may_end) {
@@ -345,13 +342,17 @@ TEST_F(Checker, a_stop_leaves_as_many_replicas_as_there_are_takers) {
   EXPECT_EQ(broken(), Broken{"a stop loses nothing"});
 }
 
-TEST_F(Checker, a_second_put_succeeds_only_if_it_is_not_visible) {
+TEST_F(Checker, rejects_a_second_put_of_a_name) {
   put();
-  Call& second = put(2);
-  second.sealed_version = 1;
-  EXPECT_EQ(broken(), Broken{});
-  second.is_visible = true;
-  EXPECT_EQ(broken(), Broken{"a visible put is shown"});
+  put(2);
+  const Broken found = broken();
+  EXPECT_EQ(std::ranges::count(found, "one put wins"), 1);
+}
+
+TEST_F(Checker, rejects_the_refusal_of_a_name_that_has_never_existed) {
+  add(Call::Kind::kPut, 1).outcome = Outcome::kUnavailable;
+  add(Call::Kind::kPut, 1).outcome = Outcome::kExists;
+  EXPECT_EQ(broken(), Broken{"a refused put's name has existed"});
 }
 
 }  // namespace

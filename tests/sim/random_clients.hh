@@ -22,7 +22,6 @@ struct Habit {
   uint32_t steps = 0;  // of a counter: a lookup, a get, and a put on that condition
   uint32_t replacing = 0;
   uint32_t if_absent = 0;
-  uint32_t exclusive = 0;
   uint32_t scoped = 0;  // of all these
   bool deletes = false;
 };
@@ -30,18 +29,18 @@ struct Habit {
 inline constexpr std::array<Habit, 14> kHabits{{
     {.deletes = true},
     {},
-    {.exclusive = 100, .deletes = true},
-    {.exclusive = 100},
+    {.deletes = true},
+    {},
     {.scoped = 100},
-    {.exclusive = 30, .scoped = 30, .deletes = true},
-    {.exclusive = 30, .scoped = 30},
+    {.scoped = 30, .deletes = true},
+    {.scoped = 30},
     {.steps = 100},
     {.steps = 95},
     {.steps = 100, .deletes = true},
     {.replacing = 100},
     {.steps = 50, .replacing = 47},
-    {.steps = 30, .replacing = 30, .if_absent = 20, .exclusive = 20, .deletes = true},
-    {.steps = 30, .replacing = 40, .if_absent = 10, .exclusive = 17, .scoped = 30, .deletes = true},
+    {.steps = 30, .replacing = 30, .if_absent = 20, .deletes = true},
+    {.steps = 30, .replacing = 40, .if_absent = 10, .scoped = 30, .deletes = true},
 }};
 
 // Lifetime: the constructor's arguments must outlive it.
@@ -235,8 +234,8 @@ class RandomClients {
     }
     call.attributes.is_replacing = roll < replaces;
     call.is_conditional = roll < replaces && roll >= habit.steps + habit.replacing;
-    call.attributes.is_exclusive = roll >= replaces && roll < replaces + habit.exclusive;
-    call.is_visible = call.is_plain() && dice_.chance(30);
+    call.misses_fast = call.is_plain() && dice_.chance(10);
+    call.is_inline = dice_.chance(40);
     if (dice_.chance(habit.scoped)) {
       const std::vector<Job>& jobs = site_.history.jobs;
       call.job = jobs.size() - 1 - dice_.below(std::min<size_t>(jobs.size(), 2));
@@ -258,9 +257,11 @@ class RandomClients {
   }
 
   void continue_step(const Call& call) {
-    const bool finds_none = call.is_called_absent || call.outcome == session::Outcome::kLost;
-    if (!site_.takes_calls(call.node) || (!call.is_ok() && (call.expected || !finds_none))) return;
+    if (!site_.takes_calls(call.node)) return;
     Call next{.node = call.node, .name = call.name};
+    // No comparison succeeds on a lost counter, so a put begins it again.
+    if (call.outcome == session::Outcome::kLost) return put(next);
+    if (!call.is_ok() && (call.expected || !call.is_called_absent)) return;
     next.if_version = call.expected ? call.if_version : call.version;
     if (call.kind == Call::Kind::kLookup && call.read) {
       next.expected = call.read;

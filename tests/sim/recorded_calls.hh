@@ -41,16 +41,22 @@ class RecordedCalls {
   // The seal follows the create after `fill_steps`.
   const Call& put(Call call, int32_t timeout_ms, uint32_t fill_steps = 0) {
     call.kind = Call::Kind::kPut;
-    call.attributes.retention = Retention::kKeep;
     const std::string scope = call.job ? history_.jobs.at(*call.job).scope : "";
     if (call.job) call.attributes.scope = scope_id_of(scope);
     const SessionId session = call.job ? session_of(*call.job) : 1;
+    const session::PutTerms terms{call.if_version,
+                                  (call.is_conditional ? session::PutTerms::kIfVersion : 0) |
+                                      (call.misses_fast ? session::PutTerms::kMissFast : 0)};
     const op::Create create{
-        whole_id(call.name), kBytes, 0, timeout_ms, AttributesRef(call.attributes), scope};
-    return begin(call, {.request = create,
-                        .session = session,
-                        .seal_timeout_ms = timeout_ms,
-                        .fill_steps = fill_steps});
+        whole_id(call.name), kBytes, 0, timeout_ms, AttributesRef(call.attributes), scope, terms};
+    Open open{.request = create, .session = session, .create = create, .fill_steps = fill_steps};
+    if (call.is_inline) {
+      call.number = static_cast<uint32_t>(history_.calls.size());
+      cluster_.node(call.node).stage(content(call));
+      open.request =
+          op::PutInline{create.id, kBytes, 0, 0, timeout_ms, create.attributes, scope, terms};
+    }
+    return begin(call, std::move(open));
   }
   const Call& erase(uint32_t node, uint32_t name) {
     return begin({.kind = Call::Kind::kDelete, .node = node, .name = name},
@@ -160,10 +166,14 @@ class RecordedCalls {
     });
   }
 
-  // In a handover, the old daemon cancels the gets and lookups, and its successor repeats them.
+  // In a handover, the old daemon cancels the gets, lookups and waiting creates, and its successor
+  // repeats them.
   bool has_unrepeatable(uint32_t node) const {
     return std::ranges::any_of(open_, [&](const Open& each) {
-      return each.call->node == node &&
+      const bool is_waiting_create = each.call->node == node && each.create && !each.call->job &&
+                                     std::holds_alternative<op::Create>(each.request) &&
+                                     cluster_.node(node).answer(each.tag, each.session) == nullptr;
+      return each.call->node == node && !is_waiting_create &&
              (!each.call->is_read() || each.range || each.call->is_in_multi_get ||
               each.call->kind > Call::Kind::kWait);
     });
@@ -199,7 +209,7 @@ class RecordedCalls {
   struct Open {
     Operation request;
     SessionId session = 1;
-    std::optional<int32_t> seal_timeout_ms{};  // it has a value until the seal is sent
+    std::optional<op::Create> create{};  // of a put, until its last request is sent
     uint32_t fill_steps = 0;
     std::unique_ptr<Range> range{};
     Call* call = nullptr;
@@ -218,7 +228,7 @@ class RecordedCalls {
     call.begin = now_();
     open.tag = cluster_.node(call.node).ask(open.request, open.session);
     open.call = &history_.calls.emplace_back(std::move(call));
-    if (open.seal_timeout_ms) seal_if_due(open);
+    if (open.create) seal_if_due(open);
     return *open_.emplace_back(std::move(open)).call;
   }
 
@@ -228,24 +238,28 @@ class RecordedCalls {
     const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
     if (answer == nullptr) return;
     const session::Completion created = answer->completion;
-    if (created.outcome != session::Outcome::kOk) return open.seal_timeout_ms.reset();
+    const bool is_inline = std::holds_alternative<op::PutInline>(open.request);
+    if (is_inline && created.outcome == session::Outcome::kNoRoom) {
+      open.request = *open.create;
+      open.tag = node.ask(open.request, open.session);
+      return;
+    }
+    if (is_inline || created.outcome != session::Outcome::kOk) return open.create.reset();
     if (open.fill_steps-- > 0) return;
     node.fill(created.offset, content(put));
-    const session::PutTerms terms{put.if_version,
-                                  (put.is_conditional ? session::PutTerms::kIfVersion : 0) |
-                                      (put.is_visible ? session::PutTerms::kVisible : 0)};
-    open.tag = node.ask(op::Seal{{created.slot, created.generation}, *open.seal_timeout_ms, terms},
-                        open.session);
-    open.seal_timeout_ms.reset();
+    open.request =
+        op::Seal{{created.slot, created.generation}, open.create->timeout_ms, open.create->terms};
+    open.tag = node.ask(open.request, open.session);
+    open.create.reset();
   }
 
   // True: it has its answer.
   bool advance(Open& open) {
     Call& call = *open.call;
     WholeNode& node = cluster_.node(call.node);
-    if (open.seal_timeout_ms && !node.is_frozen()) seal_if_due(open);
+    if (open.create && !node.is_frozen()) seal_if_due(open);
     const FakeClients::Answer* const answer = node.answer(open.tag, open.session);
-    if (answer == nullptr || open.seal_timeout_ms) return false;
+    if (answer == nullptr || open.create) return false;
     call.outcome = answer->completion.outcome;
     call.detail = answer->detail;
     if (call.kind == Call::Kind::kGet) {
@@ -290,6 +304,7 @@ class RecordedCalls {
     lookup.version = found.version;
     lookup.is_by_directory = found.presence.place >= session::Place::kRemoteMemory;
     lookup.is_called_absent = found.presence.place == session::Place::kNowhere;
+    if (found.presence.place == session::Place::kLost) lookup.outcome = session::Outcome::kLost;
   }
   void take_range(const session::RangeLane& lane, Range& range, Call& read) {
     range.batch.copy(lane, range.pieces);

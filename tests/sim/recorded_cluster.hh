@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "tests/base/fake_gauge.hh"
-#include "tests/sim/closed_nodes.hh"
 #include "tests/sim/fault_plan.hh"
 #include "tests/sim/history.hh"
 #include "tests/sim/hot_restart.hh"
@@ -75,7 +74,7 @@ class RecordedCluster {
     for (uint32_t id = number << 24; ids.size() < kRecords; id++) {
       ids.push_back(whole_id(id));
       EXPECT_TRUE(
-          node.put(ids.back(), whole_content(id, kBytes), {.retention = Retention::kCache}));
+          node.plant(ids.back(), whole_content(id, kBytes), {.retention = Retention::kCache}));
       node.ask(op::Spill{ids.back()});
     }
     return ids;
@@ -135,7 +134,6 @@ class RecordedCluster {
     if (!answered.empty() || now() >= observed_at_ + kObservationInterval) observe();
     for (Call* call : answered) call->end = now();
     for (Call* call : answered) finish(*call);
-    closed_nodes.check(cluster);
     for (auto& [number, node] : nodes_) {
       if (node.restart && runs(number)) advance_restart(number, node);
       if (node.is_stopping && runs(number)) advance_stop(number, node);
@@ -202,7 +200,6 @@ class RecordedCluster {
   }
 
   History history;
-  ClosedNodes closed_nodes;
   std::function<void(const Call&)> on_answer;
   int hot_restarts = 0;
   int stops = 0;
@@ -260,11 +257,6 @@ class RecordedCluster {
   void finish(Call& call) {
     if (call.is_ok()) call.acts_until = call.end;
     if (call.has_failed() && forgotten_.contains(call.number)) call.is_unknown = true;
-    // A plain put also succeeds if its own node deletes it while it waits.
-    const bool has_replicas = call.attributes.replicas > 1 && call.holders_at(call.end).nodes != 0;
-    if (call.is_ok() && (has_replicas || call.attributes.is_replacing)) {
-      call.heard_at = std::min(call.heard_at, call.end);
-    }
     const auto found = puts_by_version_.find({call.name, call.version});
     if (found != puts_by_version_.end()) call.version_of = found->second;
     if (call.kind == Call::Kind::kLookup) call.read = call.version_of;
@@ -273,8 +265,6 @@ class RecordedCluster {
       nodes_[call.node].is_retired = true;
       nodes_[call.node].is_stopping = true;
     }
-    if (call.kind == Call::Kind::kPut && call.is_ok())
-      closed_nodes.on_returned(cluster.node(call.node), whole_id(call.name), call.sealed_version);
     if (on_answer) on_answer(call);
   }
 
@@ -685,14 +675,8 @@ class RecordedCluster {
         holders.stop = node.stop_watch->chance();
       }
     }
-    if (last.nodes != holders.nodes || last.stored != holders.stored) {
-      return put.holders.push_back(holders);
-    }
-    if (put.heard_at != kNever || last.nodes == 0) return;
-    for (const uint32_t node : nodes_in(last.nodes)) {
-      if (std::max(last.since, nodes_[node].quiet_since) + kReportTime < last_)
-        put.heard_at = last_;
-    }
+    if (last.nodes != holders.nodes || last.stored != holders.stored)
+      put.holders.push_back(holders);
   }
 
   // Exception 3: a job's nodes are all silent for the loss timeout and the grace period, while the

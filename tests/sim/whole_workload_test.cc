@@ -126,6 +126,9 @@ class RandomRun {
         count_if(call.is_ok() && call.attributes.is_replacing, "replaces");
         count_if(call.is_ok() && call.based_on, "steps");
         count_if(call.is_conditional && call.outcome == session::Outcome::kExists, "conflicts");
+        count_if(call.is_plain() && call.outcome == session::Outcome::kExists, "refused puts");
+        count_if(call.is_ok() && call.is_inline, "inline puts");
+        count_if(call.is_ok() && call.misses_fast, "fast puts");
         count_if(call.is_unknown && call.attributes.is_replacing, "unknown replaces");
         count_if(call.attributes.replicas == 1 && std::ranges::any_of(call.holders, is_elsewhere),
                  "moves");
@@ -281,8 +284,8 @@ class RandomRun {
     long_names_at_ = kNever;
     events_["bursts of long names"]++;
     site_.note("node " + std::to_string(node) + " puts long names");
-    const Attributes kind = dice_.one_of(std::array{Attributes{}, Attributes{.is_exclusive = true},
-                                                    Attributes{.is_replacing = true}});
+    const Attributes kind =
+        dice_.one_of(std::array{Attributes{}, Attributes{.is_replacing = true}});
     for (const NamedPut& put : begin_long_puts(site_.cluster.node(node), kind, 130))
       unrecorded_.push_back(put.id);
   }
@@ -334,8 +337,8 @@ class RandomRun {
       return expect(false, call_text(open) + " has no answer", open.name);
     }
     site_.calls.unpin_all();
-    const uint32_t name = clients_.new_name({.exclusive = 100, .deletes = true});
-    const Attributes demanding{.is_exclusive = true, .replicas = 2};
+    const uint32_t name = clients_.new_name({.deletes = true});
+    const Attributes demanding{.replicas = 2};
     const auto serves = [&] {
       return await(site_.calls.erase(clients_.any_node(), name)).is_ok() &&
              await(site_.calls.put(
@@ -579,6 +582,9 @@ TEST(Workload, keeps_the_promises) {
                                 {"replaces", 200},
                                 {"steps", 100},
                                 {"conflicts", 50},
+                                {"refused puts", 200},
+                                {"inline puts", 100},
+                                {"fast puts", 10},
                                 {"unknown replaces", 2},
                                 {"delete", 300},
                                 {"get", 1000},
@@ -684,26 +690,6 @@ TEST(FirstWrite, that_a_delete_has_hit_is_not_told_that_the_object_exists) {
   EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
 }
 
-TEST(PlainPut, that_a_comparison_removes_before_its_answer_fails) {
-  RecordedCluster site(1, {}, [] { return 0; });
-  const auto await = [&](const Call& call) -> const Call& {
-    while (!call.outcome) site.step();
-    return call;
-  };
-  site.cluster.run_ms(5'000);
-  Call replace{.node = 1, .name = 1};
-  replace.attributes.is_replacing = true;
-  ASSERT_TRUE(await(site.calls.put(replace, 2'000)).is_ok());
-  site.set_faults({.frozen = only(3)});  // so the next put lacks a replica
-  const Call& plain = site.calls.put({.node = 2, .name = 1, .attributes = {.replicas = 3}}, 2'000);
-  while (plain.sealed_version == 0) site.step();
-  replace.node = 2;
-  replace.is_conditional = true;
-  replace.if_version = plain.sealed_version;
-  EXPECT_EQ(await(site.calls.put(replace, 2'000)).outcome, session::Outcome::kExists);
-  EXPECT_EQ(await(plain).outcome, session::Outcome::kExists);
-}
-
 TEST(Successor, that_is_stopped_at_once_stores_the_copy_on_which_a_commit_counts) {
   int successes = 0;
   for (int steps_before = 0; steps_before < 40; steps_before += 2) {
@@ -730,8 +716,7 @@ TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
   site.set_faults({.dead = only(4)});
   site.cluster.run_ms(8'000);
   const Call& erased = site.calls.erase(1, 1);
-  const Call& put =
-      site.calls.put({.node = 2, .name = 2, .attributes = {.is_exclusive = true}}, 2'000);
+  const Call& put = site.calls.put({.node = 2, .name = 2}, 2'000);
   for (int steps = 0; site.calls.open_calls() > 0; steps++) {
     ASSERT_LT(steps, 60'000);
     site.step();

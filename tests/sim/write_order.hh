@@ -108,19 +108,15 @@ class WriteOrder {
     return call.is_conditional && call.outcome == session::Outcome::kExists && !call.is_unknown;
   }
   static bool is_required(const Call& call) {
-    return only_looks(call) || (!call.is_read() && call.is_ok() && !call.is_plain());
+    return only_looks(call) || (!call.is_read() && call.is_ok());
   }
   static bool is_optional(const Call& call) {
     if (call.is_read() || is_required(call)) return false;
-    const bool is_seen_early = call.kind == Call::Kind::kPut && !call.attributes.is_replacing;
-    // A replicated or visible put hears of a rival only after its seal.
-    const bool was_refused =
-        call.outcome == session::Outcome::kExists && !(call.is_plain() && call.is_published);
-    return call.is_unknown || (is_seen_early && !was_refused);
+    // A put that fails for its copies can be read until it has removed them.
+    return call.is_unknown || (call.is_plain() && call.outcome != session::Outcome::kExists);
   }
   static Time last_moment(const Call& call) {
-    if (is_required(call)) return call.end;
-    return call.is_plain() ? kNever : call.acts_until;
+    return is_required(call) ? call.end : call.acts_until;
   }
 
   // False: no state is left.
@@ -185,38 +181,22 @@ class WriteOrder {
   }
 
   bool may_follow(const Call& write, uint32_t value) {
-    if (write.is_plain()) {
-      return may_be_absent(value, write) || !calls_.at(value)->attributes.is_replacing;
-    }
     if (write.needs_absence()) return may_be_absent(value, write);
     if (!write.expected || write.expected == value) return true;
-    // The leader shows a plain put when the one that hid it is lost.
-    const bool is_uncovered = value != kNothing && calls_.at(*write.expected)->is_plain() &&
-                              exceptions_.exception_4(*calls_.at(value), write);
-    return is_uncovered || has_died_unanswered(value, write) || may_return(*write.expected, write);
+    return has_died_unanswered(value, write) || may_return(*write.expected, write);
   }
 
   bool sees(const Call& call, uint32_t value) {
     if (call.is_read()) {
       if (!call.read) return may_be_absent(value, call);
-      // The node of a plain put reads its own bytes.
-      return call.read == value || calls_.at(*call.read)->is_plain() ||
-             has_died_unanswered(value, call) || may_return(*call.read, call);
+      return call.read == value || has_died_unanswered(value, call) || may_return(*call.read, call);
     }
     if (call.expected ? call.expected != value || may_be_absent(value, call) : value != kNothing) {
       return true;
     }
     return std::ranges::any_of(exceptions_.puts_of(call.name), [&](const Call* put) {
-      return may_return(put->number, call) || (!call.expected && occupies_the_id(*put, call)) ||
-             (call.expected && comes_between(*put, call));
+      return may_return(put->number, call) || (!call.expected && occupies_the_id(*put, call));
     });
-  }
-
-  // A node that has a plain put, its own or by ticket, reads those bytes and compares with them.
-  bool comes_between(const Call& put, const Call& call) const {
-    const bool is_here = put.node == call.node || (put.readers & only(call.node)) != 0;
-    return put.is_plain() && is_here && put.begin < call.end &&
-           calls_.at(*call.expected)->begin < put.end;
   }
 
   // Its holders died before it had removed the older put for good, so that one may be back.
