@@ -228,9 +228,7 @@ struct Summary {
   uint64_t repairs = 0;           // objects that are being repaired
   bool is_partial = false;        // more objects may lack replicas than were counted
 
-  static auto fields(auto& m) {
-    return std::tie(m.under_replicated, m.repairs, m.is_partial);
-  }
+  static auto fields(auto& m) { return std::tie(m.under_replicated, m.repairs, m.is_partial); }
   friend bool operator==(const Summary&, const Summary&) = default;
 };
 

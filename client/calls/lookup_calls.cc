@@ -121,7 +121,8 @@ Status LookupBatch::finish() {
   if (holders_.empty() && client_.liveness().is_own()) {  // a direct read counts its ranges
     TouchLog& log = client_.reader().touches();
     for (const obj_presence& each : found_)
-      log.count_lookup(each.status == OBJ_ELOST ? session::Place::kNowhere : session::Place{each.place});
+      log.count_lookup(each.status == OBJ_ELOST ? session::Place::kNowhere
+                                                : session::Place{each.place});
   }
   if (answered_ < misses_.size()) {
     for (obj_presence& each : found_) {

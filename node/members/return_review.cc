@@ -31,6 +31,14 @@ ObjectId unconfirmed_key(const directory::PutName& put) {
   return key;
 }
 
+// Its scope has ended or its TTL has passed, so no doubt keeps it.
+bool has_ended(NodeParts& parts, const LocalPut& put) {
+  const uint64_t ttl_ms = put.attributes->ttl_ms;
+  return parts.lifetimes->covers(put, CopyArrival::kInMemory) ||
+         (ttl_ms != 0 &&
+          parts.saved_clock.save(parts.store.clock()).age_ns(put.version) / 1'000'000 >= ttl_ms);
+}
+
 }  // namespace
 
 ReturnReview::ReturnReview(NodeParts& parts, Timer& timer, Confirm confirm)
@@ -211,8 +219,11 @@ void ReturnReview::ask_for_some() {
   for (size_t count = 0; count < directory::membership::kListMax && !queue_.empty(); count++) {
     const PutName put = queue_.back();
     queue_.pop_back();
-    if (is_withheld(put) && !is_doubted(put)) {
+    const std::optional<LocalPut> held = parts_.puts.withheld(put.id, put.version);
+    if (held && !is_doubted(put)) {
       release(put);
+    } else if (held && has_ended(parts_, *held)) {
+      parts_.deleter->delete_up_to(directory::Tombstone::of_put(put.id, put.version));
     } else {
       puts.push_back(put);
     }
