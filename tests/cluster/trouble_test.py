@@ -142,8 +142,10 @@ def test_fast_misses(site, load):
     pages = [bytearray(PAGE) for _ in PAGES]
     assert not any(load.cache.read(PAGES, pages).result())
     wait_until(lambda: not any(load.cache.exists(PAGES).result()))
-    assert all(load.cache.write(PAGES, pages).result())
-    assert all(load.cache.read(PAGES, pages).result())
+    assert not any(load.cache.write(PAGES, pages).result())  # the silent node may have them
+    others = [next(fresh) for _ in PAGES]
+    assert all(load.cache.write(others, pages).result())
+    assert all(load.cache.read(others, pages).result())
     site.kill(*site.directories)
     wait_until(lambda: not any(load.cache.exists(["healthy"]).result()))
     # A direct read still hits until the node's next tick revokes the connection.
