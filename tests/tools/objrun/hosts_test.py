@@ -46,8 +46,8 @@ class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
         self.expect_clean_now()
 
     def test_neighbours_exchange_their_edges_by_waiting_tickets(self):
-        output = self.run_job(f"{self.launch} objrun {SMALL} {EXAMPLES}/neighbours 50")
-        self.assertIn("400 of 400 edges", output)
+        output = self.run_job(f"{self.launch} objrun {SMALL} {EXAMPLES}/neighbours 70")
+        self.assertIn("560 of 560 edges", output)
         self.expect_clean_now()
 
     def start_simulation(self, steps):

@@ -152,6 +152,14 @@ class Restarts(jobs.JobTest):
         self.assertEqual(self.outputs([new, second]), [RESUMED] * 2)
         self.end(new, second)
 
+    def test_a_new_directory_takes_puts_without_a_wait_for_the_lost_host(self):
+        self.options = f"{SMALL} --set node_loss_timeout_s=600"
+        _, second = self.crashed_job("host1", "host2")
+        self.lose("host1")
+        put = "echo new | objctl put --timeout 10000 --name new$rank - > /dev/null"
+        self.assertEqual(self.attempt([second], put, port=2), ["status 0\n"])
+        self.end(second)
+
     def test_the_job_shrinks_when_the_first_host_falls_silent_and_grows_again(self):
         _, second = self.crashed_job("host1", "host2")
         self.run_job("ip link set to1 down")
