@@ -296,16 +296,16 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
   query->stage = Stage::kHeld;
   if (answer.has_counted) cluster_.uses.on_counted(answer.holder.node, id);
   const bool is_fresh = answer.tag >= query->number && !query->is_distrusted;
-  if (!directory.subscriptions().contains(id)) {
-    if (query->defer_until_ns == 0) erase(id);
-  } else if (directory.known(id) != nullptr) {
-    return;  // the directory has named all copies
-  }
   if (is_fresh && !entry.bytes.empty()) {
     const directory::Copy& copy = entry.held->copy;
     cluster_.driver.offer(
         {.node = answer.holder, .id = id, .slot = copy.slot, .generation = copy.generation},
         entry.bytes, answer.is_by_rdma ? ReadVia::kVerbs : ReadVia::kUcx);
+  }
+  if (!directory.subscriptions().contains(id)) {
+    if (query->defer_until_ns == 0) erase(id);
+  } else if (directory.known(id) != nullptr) {
+    return;  // the directory has named all copies
   }
   events_.on_held(id, {entry.held->shape, 1, {{answer.holder, entry.held->copy}}});
 }
