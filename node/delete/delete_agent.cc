@@ -63,6 +63,12 @@ void DeleteAgent::on_welcome() {
   in_flight_ = 0;
   mail_.take();
   parts_.cluster->locator.holders().distrust_all();
+  // The last leader may have carried out what it has not refused.
+  for (uint64_t cookie = open_.first_from(0); cookie < unsent_from_;
+       cookie = open_.first_from(cookie + 1)) {
+    Open& open = open_.at(cookie);
+    if (!open.is_replace() && !refused_.contains(cookie)) open.request.is_repeat = true;
+  }
   unsent_from_ = 0;
   refused_.clear();
   has_mail_ = true;
@@ -98,7 +104,6 @@ void DeleteAgent::send(uint64_t cookie) {
   Mail& mail = open.is_replace() ? replaces_ : mail_;
   if (!open.is_replace()) {
     mail.add(open.request);
-    open.request.is_repeat = true;
   } else {
     mail.add(deletes::ReplaceEnded{open.request, open.replace, open.has_replicas});
   }
