@@ -85,6 +85,11 @@ Verdict TurnService::decide(NodeId claimant, const turns::Claim& claim) {
 
   const MissingObjects::Entry* const missing = parts_.missing.find(id);
   if (missing == nullptr) return {};
+  // A leader in the minority declares no loss, and a cache object needs none.
+  if (missing->attributes.is_cache() && state_.members().is_absent(missing->node) &&
+      !parts_.members.may_return(missing->node)) {
+    return {};
+  }
   // Only a put ends a loss, so gets must not wait for one that may never begin.
   if (missing->loss_number == 0 || claim.is_expected)
     return {.kind = kAwaiting, .node = missing->node};
