@@ -311,7 +311,7 @@ class Files:
             done = set(singly)
             ids = [each.id for each in entries if not is_mark(each) and each.name not in done]
             count += self.store.delete_many(ids, return_exceptions=True).count(None)
-        count += self.store.delete_prefix(prefix)
+        count += self.store.delete_prefix(prefix, partial=self.folders.partial)
         self._free_parts(gone)
         return count
 

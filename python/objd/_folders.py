@@ -65,7 +65,6 @@ class Folders:
             found, gaps = self.survey(prefix, delimiter)
             if self.partial:
                 return [each for each in found if not is_gone(each)]
-            gaps &= ~Gap.UNFLUSHED
             if any(each.state == "missing" and not is_mark(each) for each in found):
                 gaps |= Gap.MISSING
             if not gaps:

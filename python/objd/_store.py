@@ -332,8 +332,8 @@ class Store(BaseStore):
         """Hands this node's objects to other nodes, and returns when it can be stopped.
 
         As with `objctl drain`, the node refuses puts from now on. Raises MemoryError if the other
-        nodes lack room; with evict=True they first drop cache objects. An error, the
-        timeout and Ctrl-C end the drain without loss, and the node takes puts again.
+        nodes lack room. An error, the timeout and Ctrl-C end the drain without loss, and the node
+        takes puts again. `evict` changes nothing, since cache objects always give way.
         """
         self._start_drain(evict)
         try:

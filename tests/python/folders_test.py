@@ -74,7 +74,7 @@ def stuck_put(node, name, *options, tree=LARGE):
 def crash(node):
     node.kill()
     node.start()
-    wait_until(lambda: node.works("ls", "--cluster"))
+    wait_until(lambda: node.works("ls", "--partial"))
 
 
 def test_an_unfinished_put_blocks_readers_until_another_covers_it(cluster):
@@ -223,7 +223,7 @@ def test_a_listing_shows_silent_files_and_a_removal_takes_them(cluster):
         assert get(first, "here/") == SMALL
         assert [each.state for each in first.store.list("there/")] \
             == ["missing"] * len(SMALL)
-        assert "silent node" in call(first, "ls", "--cluster", "--prefix", "there/").stderr
+        assert "silent node" in call(first, "ls", "--prefix", "there/").stderr
         assert "silent node" in get(first, "there")
         assert first.store.delete_prefix("there/") == len(SMALL)
     wait_until(lambda: not second.store.list("there/", cluster=False))
@@ -275,7 +275,7 @@ def test_a_stop_of_the_first_node_is_a_gap_only_if_it_loses_files(cluster, has_s
     put(first, {"more": b"1"}, "m", "--replace")
     first.stop()
     first.start()
-    wait_until(lambda: second.works("ls", "--cluster"))
+    wait_until(lambda: second.works("ls", "--partial"))
     if has_storage:
         first.restart()  # before any object is in its memory
         wait_until(lambda: get(second, "m/") == SMALL | {"more": b"1"})

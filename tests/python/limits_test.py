@@ -3,7 +3,6 @@
 import itertools
 import json
 import re
-import signal
 import subprocess
 
 import pytest

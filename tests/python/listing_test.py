@@ -60,7 +60,7 @@ def test_the_async_store_lists_and_iterates(store, cluster):
 
 
 def test_objctl_shows_common_prefixes(store, cluster):
-    ls = ["ls", "--delimiter", "/", *["--cluster"] * cluster]
+    ls = ["ls", "--delimiter", "/", *["--local"] * (not cluster)]
     rows = [json.loads(line) for line in support.objctl(store, *ls, "--json").splitlines()]
     assert [(row["name"], row["state"], "version" in row) for row in rows[:2]] == [
         ("a", "sealed", True), ("d/", "prefix", False)]

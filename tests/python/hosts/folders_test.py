@@ -69,7 +69,7 @@ def test_a_folder_comes_back_with_its_figures(node, tree):
 
 def test_each_file_has_the_options(nodes):
     objctl(nodes[0], "put", write("m", MODEL), "--replicas", "2", "--scope", "job", "--ttl", "900",
-           "--exclusive", "--metadata", "about")
+           "--metadata", "about")
     assert {(each.scope, each.replicas) for each in nodes[1].list("m/", cluster=False)} \
         == {("job", 2)}
     assert objctl(nodes[1], "get", "name:m/empty", "--metadata") == b"about"

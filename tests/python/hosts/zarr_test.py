@@ -84,7 +84,7 @@ def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
         by_url = zarr.open_array("objd://a", storage_options={"socket": first.socket})
         far[:] = 1
         support.kill(second)
-        wait_until(lambda: b"a/c/0" in support.objctl(first, "ls", "--cluster", "--lost"))
+        wait_until(lambda: b"a/c/0" in support.objctl(first, "ls", "--lost", "--partial"))
         for array in (near, by_url):
             with pytest.raises(objd.LostError):
                 array[:]
