@@ -362,7 +362,7 @@ def test_a_removal_in_python_takes_a_mark_last(cluster, monkeypatch):
     [node] = add(cluster, "16M")
     with stuck_put(node, "m"):
         pass
-    monkeypatch.setattr(objd.Store, "delete_prefix", lambda *_: 0)
+    monkeypatch.setattr(objd.Store, "delete_prefix", lambda *_, partial: 0)
     Files(node.store).remove_all("m/")
     assert [name[:12] for name in names(node)] == ["m/.objd-put-"]
 
