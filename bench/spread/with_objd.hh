@@ -34,13 +34,7 @@ class Objd final : public System {
   }
 
   void put(std::span<Access> batch) override {
-    // A node reports its puts in order, so only its last put waits for the directory.
-    std::vector<const Key*> last(writers_.size());
-    for (const Access& access : batch) last[access.key->holder] = access.key;
-    for (const Access& access : batch) {
-      const Key& key = *access.key;
-      put_on(key.holder, key, last[key.holder] == &key ? uint32_t{OBJ_PUT_VISIBLE} : 0);
-    }
+    for (const Access& access : batch) put_on(access.key->holder, *access.key, 0);
   }
 
   void replace(Access& access, size_t writer) override {

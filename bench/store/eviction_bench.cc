@@ -33,8 +33,8 @@ double cpu_seconds() {
   return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) / 1e9;
 }
 
-// `objects` of 1 KiB fill the arena. Their order of use is the order of their addresses, or random;
-// then one object of the size of 100,000 is created.
+// Cache objects of 1 KiB fill the arena. Their order of use is the order of their addresses, or
+// random; then one object of the size of 100,000 is created.
 void evict_for_large_object(benchmark::State& state) {
   const auto objects = static_cast<uint32_t>(state.range(0));
   const bool is_random = state.range(1) != 0;
@@ -46,8 +46,11 @@ void evict_for_large_object(benchmark::State& state) {
     ObjectTable table = ObjectTable::create({.slot_count = objects + 1}).value();
     FixedPins readers(pins);
     ObjectStore store(table, uint64_t{objects} * 1024, readers);
+    CreateSpec spec{{}, 1024, 0, 1};
+    spec.attributes = AttributesRef({.retention = Retention::kCache});
     for (uint32_t i = 0; i < objects; i++) {
-      const ObjectRef ref = store.create({id_of(i), 1024, 0, 1}).value().ref;
+      spec.id = id_of(i);
+      const ObjectRef ref = store.create(spec).value().ref;
       store.seal(ref, 1).value();
       // The pinned ones lie together at the far end.
       if (i >= objects - pins) readers.pin(i - (objects - pins), ref);

@@ -106,12 +106,15 @@ class Core {
   ObjectStore store{table_, kArenaBytes, readers_};
 };
 
-// Secondary copies go as one range. Primaries are dropped all over the arena, and others move.
+// Secondary copies go as one range. Primaries move, to join the holes that deletes have left.
 void make_room(benchmark::State& state, CopyRole role) {
   const auto views = static_cast<uint32_t>(state.range(0));
   for ([[maybe_unused]] auto run : state) {
     Core core(state, views, 2);
     core.fill(role, views);
+    for (uint32_t number = 0; role == CopyRole::kPrimary && number < kObjects; number += 3) {
+      core.store.withdraw(id_of(number));
+    }
     core.create(kArenaBytes / 5, views <= 3);
   }
 }
@@ -121,7 +124,7 @@ BENCHMARK_CAPTURE(make_room, clean, CopyRole::kSecondary)
     ->Arg(3)
     ->Arg(1000)
     ->Iterations(1);
-BENCHMARK_CAPTURE(make_room, only_copies, CopyRole::kPrimary)
+BENCHMARK_CAPTURE(make_room, kept, CopyRole::kPrimary)
     ->ArgName("views")
     ->Arg(0)
     ->Arg(3)

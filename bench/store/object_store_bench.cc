@@ -21,8 +21,11 @@ ObjectId id_of(uint64_t number) {
   return id;
 }
 
-ObjectRef put(ObjectStore& store, uint64_t number, uint64_t size_bytes) {
-  const ObjectRef ref = store.create({id_of(number), size_bytes, 0, 1}).value().ref;
+ObjectRef put(ObjectStore& store, uint64_t number, uint64_t size_bytes,
+              const AttributesRef& attributes = {}) {
+  CreateSpec spec{id_of(number), size_bytes, 0, 1};
+  spec.attributes = attributes;
+  const ObjectRef ref = store.create(spec).value().ref;
   return store.seal(ref, 1).value().ref;
 }
 
@@ -64,19 +67,20 @@ void remove_at_random(benchmark::State& state) {
 }
 BENCHMARK(remove_at_random)->Iterations(1'000'000);
 
-// A put into a full store: each needs room that only eviction makes.
+// A put into a full cache: each needs room that only eviction makes.
 void put_into_full_store(benchmark::State& state) {
   const auto objects = static_cast<uint32_t>(state.range(0));
   const auto pins = static_cast<size_t>(state.range(1));
   ObjectTable table = ObjectTable::create({.slot_count = 2 * objects}).value();
   FixedPins readers(pins);
   ObjectStore store(table, uint64_t{objects} * 1024, readers);
+  const AttributesRef cache({.retention = Retention::kCache});
   for (uint32_t i = 0; i < objects; i++) {
-    const ObjectRef ref = put(store, i, 1024);
+    const ObjectRef ref = put(store, i, 1024, cache);
     if (i < pins) readers.pin(i, ref);
   }
   uint64_t number = objects;
-  for (auto _ : state) put(store, number++, 1024);
+  for (auto _ : state) put(store, number++, 1024, cache);
 }
 BENCHMARK(put_into_full_store)
     ->ArgNames({"objects", "pins"})

@@ -4,18 +4,15 @@
 
 #include <gtest/gtest.h>
 
+#include <utility>
 #include <vector>
 
 namespace obj::attributes_test {
 namespace {
 
 AttributesRef sample() {
-  return AttributesRef({.retention = Retention::kKeep,
-                        .is_exclusive = true,
-                        .replicas = 3,
-                        .scope = 0x0807060504030201,
-                        .ttl_ms = 0x0a09,
-                        .name = "ab"});
+  return AttributesRef(
+      {.replicas = 3, .scope = 0x0807060504030201, .ttl_ms = 0x0a09, .name = "ab"});
 }
 
 std::vector<std::byte> bytes_of(const AttributesRef& attributes) {
@@ -25,7 +22,7 @@ std::vector<std::byte> bytes_of(const AttributesRef& attributes) {
 }
 
 TEST(Attributes, are_encoded_as_the_header_says) {
-  const std::vector<uint8_t> expected{1, 1, 3,  0, 1, 2, 3, 4, 5, 6,   7,
+  const std::vector<uint8_t> expected{0, 0, 3,  0, 1, 2, 3, 4, 5, 6,   7,
                                       8, 9, 10, 0, 0, 0, 0, 0, 0, 'a', 'b'};
   EXPECT_TRUE(std::ranges::equal(bytes_of(sample()), std::as_bytes(std::span(expected))));
   EXPECT_EQ(encoded_bytes(sample()), expected.size());
@@ -36,8 +33,28 @@ TEST(Attributes, of_a_plain_put_take_no_memory_and_no_bytes) {
   const AttributesRef plain{Attributes{}};
   EXPECT_FALSE(plain);
   EXPECT_EQ(plain->replicas, 1);
+  EXPECT_TRUE(plain.is_kept());
   EXPECT_TRUE(bytes_of(plain).empty());
   EXPECT_NE(plain, sample());
+}
+
+// Earlier releases wrote 1 into the first byte for keep, and into the second for exclusive.
+TEST(Attributes, of_earlier_releases_are_kept_and_encoded_as_they_were) {
+  for (const auto& [retention, exclusive] : {std::pair{0, 0}, {1, 0}, {0, 1}, {1, 1}}) {
+    auto bytes = bytes_of(AttributesRef({.name = "ab"}));
+    bytes[0] = static_cast<std::byte>(retention);
+    bytes[1] = static_cast<std::byte>(exclusive);
+    const auto decoded = decode_attributes(bytes);
+    ASSERT_TRUE(decoded);
+    EXPECT_TRUE(decoded->is_kept());
+    EXPECT_EQ(bytes_of(*decoded), bytes);
+  }
+}
+
+TEST(Attributes, of_a_cache_object_begin_with_2) {
+  const auto bytes = bytes_of(AttributesRef({.retention = Retention::kCache}));
+  EXPECT_EQ(bytes.at(0), std::byte{2});
+  EXPECT_TRUE(decode_attributes(bytes).value_or(AttributesRef{}).is_cache());
 }
 
 TEST(Attributes, that_no_put_can_have_are_refused) {
@@ -93,7 +110,7 @@ TEST(Attributes, with_a_required_unknown_or_malformed_extension_are_refused) {
   for (const auto& extensions : faults) {
     EXPECT_FALSE(decode_attributes(extended(extensions))) << testing::PrintToString(extensions);
   }
-  EXPECT_FALSE(Attributes{.is_durable = true}.is_valid());
+  EXPECT_FALSE((Attributes{.retention = Retention::kCache, .is_durable = true}.is_valid()));
 }
 
 TEST(ByteReader, fails_on_every_message_that_is_cut_short) {

@@ -345,11 +345,12 @@ TEST_F(FaultsTest, tags_of_a_frozen_daemon_run_out_and_calls_still_end) {
   FakeDaemon small({.requests_max = 16, .pins_max = 64, .slots = 64, .arena_bytes = 1 << 20});
   const ClientHandle client = open_impatient(small.path(), 1);
   small.freeze();
-  for (int i = 0; i < 16; i++) EXPECT_EQ(put(client, id_, "bytes"), OBJ_ETIMEOUT);
+  // Each takes a second tag, for its cancellation.
+  for (int i = 0; i < 8; i++) EXPECT_EQ(put(client, id_, "bytes"), OBJ_ETIMEOUT);
   // Who has for ever waits in line. The first of them did happen after all.
   std::thread patient([&] { EXPECT_EQ(put(client, id_, "bytes", {}, OBJ_FOREVER), OBJ_EEXISTS); });
   for (int i = 0; i < 20; i++) EXPECT_EQ(put(client, id_, "bytes"), OBJ_ELIMIT);
-  EXPECT_THAT(obj_last_error(), HasSubstr("16 operations"));
+  EXPECT_THAT(obj_last_error(), HasSubstr("8 operations"));
   small.thaw();
   patient.join();
 }

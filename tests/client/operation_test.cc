@@ -161,23 +161,23 @@ TEST(Operation, an_unknown_state_in_a_stat_is_nonsense) {
 }
 
 TEST(Operation, cancel_is_sent_once_and_only_for_what_the_daemon_may_keep) {
-  for (const auto kind : {Order::Kind::kCreate, Order::Kind::kGet, Order::Kind::kWait}) {
+  for (const auto kind :
+       {Order::Kind::kCreate, Order::Kind::kSeal, Order::Kind::kGet, Order::Kind::kWait}) {
     Operation operation;
     start(operation, Order{kind});
     EXPECT_TRUE(operation.cancel());
     EXPECT_FALSE(operation.cancel());
     EXPECT_FALSE(operation.abandon());
   }
-  for (const auto kind : {Order::Kind::kSeal, Order::Kind::kDelete, Order::Kind::kStat}) {
+  for (const auto kind : {Order::Kind::kAbort, Order::Kind::kDelete, Order::Kind::kStat}) {
     Operation operation;
     start(operation, Order{kind});
     EXPECT_FALSE(operation.cancel());
   }
 }
 
-TEST(Operation, a_put_with_options_can_be_cancelled_while_its_answer_is_late) {
-  Order order = put_of(100);
-  order.has_options = true;
+TEST(Operation, a_put_can_be_cancelled_while_its_answer_is_late) {
+  const Order order = put_of(100);
   Operation small;
   start(small, order, 2);
   EXPECT_TRUE(small.cancel());
@@ -204,7 +204,7 @@ TEST(Operation, a_put_whose_seal_fails_with_a_message_fails) {
 TEST(Operation, a_cancelled_put_without_room_is_not_created) {
   Operation operation;
   start(operation, put_of(100), 2);
-  EXPECT_FALSE(operation.cancel());
+  EXPECT_TRUE(operation.cancel());
   EXPECT_EQ(operation.on_completion(answer(Outcome::kNoRoom), kBounds), Next::kFinish);
   EXPECT_EQ(operation.outcome(), Outcome::kCancelled);
 }
@@ -267,7 +267,7 @@ TEST(Operation, an_abandoned_create_that_is_granted_is_aborted) {
 TEST(Operation, an_abandoned_small_put_without_room_is_not_created) {
   Operation operation;
   start(operation, put_of(100), 2);
-  EXPECT_FALSE(operation.abandon());
+  EXPECT_TRUE(operation.abandon());
   EXPECT_EQ(operation.on_completion(answer(Outcome::kNoRoom), kBounds), Next::kFinish);
 }
 

@@ -32,7 +32,7 @@ class HostileSegment : public HonestWitness {
   void churn() {
     for (int n = 0; n < 48; n++) {
       ASSERT_THAT(
-          put(honest_, id_of("churn " + std::to_string(n)), std::string(kMiB, 'c'), {}, 10'000),
+          put_cache(honest_, id_of("churn " + std::to_string(n)), std::string(kMiB, 'c'), 10'000),
           Gives(OBJ_OK));
     }
     for (int n = 0; n < 48; n++) {
@@ -124,7 +124,7 @@ TEST_F(HostileSegment, that_pins_everything_is_named_and_holds_it_only_as_long_a
   {
     RawClient hostile(objd_.socket());
     for (int n = 0; n < 16; n++) {
-      ASSERT_THAT(put(honest_, id_of("mine " + std::to_string(n)), std::string(kMiB, 'm')),
+      ASSERT_THAT(put_cache(honest_, id_of("mine " + std::to_string(n)), std::string(kMiB, 'm')),
                   Gives(OBJ_OK));
     }
     const TableView table = hostile.table();

@@ -51,7 +51,7 @@ inline void feed_server(std::span<const std::byte> bytes) {
       server.on_message(peer,
                         wire::copy(wire::encode_topic(writer, {static_cast<Topic>(topic), bytes})));
     }
-    for (const Topic topic : {Topic::kDeletes, Topic::kMembers}) {
+    for (const Topic topic : {Topic::kDeletes, Topic::kMembers, Topic::kTurns}) {
       server.on_message(1, wire::copy(wire::encode_topic(writer, {topic, bytes})));
     }
     server.step(2);

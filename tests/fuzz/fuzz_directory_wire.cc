@@ -10,6 +10,7 @@
 #include "base/fields.hh"
 #include "directory/commit_messages.hh"
 #include "directory/replication_messages.hh"
+#include "directory/turn_messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
 
@@ -26,6 +27,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   obj::decode_batch<obj::replication::ToDirectory>(bytes);
   obj::decode_batch<obj::replication::ToNode>(bytes);
   obj::decode_batch<obj::directory::commits::ToNode>(bytes);
+  obj::decode_batch<obj::directory::turns::ToNode>(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

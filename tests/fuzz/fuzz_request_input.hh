@@ -133,7 +133,7 @@ inline void take_options_from(FuzzInput& input, session::Request& request,
   if (request.op == kOpenScope) std::ranges::fill(blocks.subspan(start, 2), std::byte{'s'});
   const bool is_put = request.op == kCreate || request.op == kPutInline;
   if (!is_put || input.below(2) == 0) return;
-  Attributes attributes{.retention = static_cast<Retention>(input.below(3))};
+  Attributes attributes{.retention = input.below(3) == 2 ? Retention::kCache : Retention::kKeep};
   attributes.name.assign(input.pick({0, 1, kNameBytesMax}) % (kNameBytesMax + 1), 'n');
   if (!attributes.name.empty()) {
     std::ranges::copy(object_id_from_name(attributes.name).bytes, request.id);

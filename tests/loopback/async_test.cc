@@ -61,7 +61,10 @@ TEST_F(Async, a_put_finds_the_memory_that_an_earlier_one_of_its_thread_was_grant
   const std::string data = pattern(bytes, 1);
   const obj_id first = id_of("first");
   obj_request* request = nullptr;
-  ASSERT_THAT(obj_put_async(client_.get(), &first, data.data(), bytes, nullptr, 0, 0, &request),
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_CACHE;
+  ASSERT_THAT(obj_put_with_async(client_.get(), &first, data.data(), bytes, nullptr, 0, 0, &options,
+                                 &request),
               Gives(OBJ_OK));
   const obj_id second = id_of("second");
   EXPECT_THAT(obj_put(client_.get(), &second, data.data(), bytes, nullptr, 0, 10'000),

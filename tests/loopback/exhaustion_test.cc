@@ -53,7 +53,7 @@ TEST(Exhaustion, a_get_says_that_its_object_was_evicted) {
   const obj_id second{{2}};
   const obj_id never_put{{3}};
   const std::string data(InProcessNode::kArenaBytes * 5 / 8, 'x');
-  ASSERT_THAT(put(client, first, data), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(client, first, data), Gives(OBJ_OK));
   ASSERT_THAT(put(client, second, data), Gives(OBJ_OK));
   obj_view view{};
   for (const int32_t timeout_ms : {0, 1}) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/loopback/full_arena_test.cc -- when memory runs short: who waits, who goes, what is said.
 //
-// Method: a real objd with 16 MiB. Its memory is taken with objects of 1 MiB that are held by
-// views, owners or creators, so that the test decides when some comes back.
+// Method: a real objd with 16 MiB. Its memory is taken with cache objects of 1 MiB that are
+// held by views, owners or creators, so that the test decides when some comes back.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -29,7 +29,7 @@ class FullArena : public testing::Test {
 
   void put_numbered(int number) {
     const std::string data(kMiB, static_cast<char>(number));
-    ASSERT_THAT(put(client_, numbered(number), data), Gives(OBJ_OK)) << number;
+    ASSERT_THAT(put_cache(client_, numbered(number), data), Gives(OBJ_OK)) << number;
   }
 
   // Objects 0..15, all of memory, each with a view of the holder.
@@ -85,6 +85,28 @@ TEST_F(FullArena, evicts_the_least_recently_used) {
   put_numbered(100);
   EXPECT_FALSE(contains(client_, numbered(0)));
   EXPECT_TRUE(contains(client_, numbered(3)));
+  EXPECT_TRUE(is_at_rest(client_, kPlaces));
+}
+
+TEST_F(FullArena, refuses_puts_without_options_and_drops_none_of_them) {
+  for (int number = 0; number < kPlaces; number++) {
+    const std::string data = pattern(kMiB, static_cast<uint64_t>(number));
+    ASSERT_THAT(put(client_, numbered(number), data), Gives(OBJ_OK));
+  }
+  for (const size_t size_bytes : {size_t{1}, size_t{kMiB}}) {
+    const std::string data(size_bytes, 'x');
+    EXPECT_THAT(put_cache(client_, id_of("more"), data), Gives(OBJ_ENOMEM));
+    EXPECT_THAT(put(client_, id_of("more"), data, {}, 20), Gives(OBJ_ENOMEM));
+    for (const char* const part : {"16 MiB in 16 kept objects", "--cache", "spill_directory"}) {
+      EXPECT_THAT(obj_last_error(), testing::HasSubstr(part));
+    }
+  }
+  for (int number = 0; number < kPlaces; number++) {
+    obj_view view{};
+    ASSERT_THAT(get(client_, numbered(number), view), Gives(OBJ_OK));
+    EXPECT_TRUE(data_of(view) == pattern(kMiB, static_cast<uint64_t>(number))) << number;
+    EXPECT_THAT(obj_release(client_.get(), &view), Gives(OBJ_OK));
+  }
   EXPECT_TRUE(is_at_rest(client_, kPlaces));
 }
 
@@ -208,7 +230,7 @@ TEST_F(FullArena, grants_a_waiting_create_when_something_is_deleted_aborted_or_u
   obj_buffer unsealed{};
   const obj_id id = id_of("unsealed");
   ASSERT_THAT(obj_create(holder_.get(), &id, kMiB, 0, 0, &unsealed), Gives(OBJ_OK));
-  ASSERT_THAT(put(client_, id_of("pinned"), std::string(kMiB, 'p')), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(client_, id_of("pinned"), std::string(kMiB, 'p')), Gives(OBJ_OK));
   const obj_id pinned = id_of("pinned");
   ASSERT_THAT(obj_pin(holder_.get(), &pinned, "owner"), Gives(OBJ_OK));
   const std::map<std::string, std::function<int()>> ways{
@@ -247,7 +269,7 @@ TEST_F(FullArena, grants_a_waiting_create_when_the_process_that_holds_the_memory
 TEST_F(FullArena, evicts_when_slots_run_out_before_memory_does) {
   for (int number = 0; number < 10'000; number++) {
     const obj_id id = numbered(number);
-    ASSERT_THAT(put(client_, id, "small"), Gives(OBJ_OK)) << number;
+    ASSERT_THAT(put_cache(client_, id, "small"), Gives(OBJ_OK)) << number;
   }
   EXPECT_FALSE(contains(client_, numbered(0)));
   EXPECT_TRUE(contains(client_, numbered(9'999)));

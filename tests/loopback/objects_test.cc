@@ -87,7 +87,7 @@ TEST_F(Objects, may_be_named_by_sixteen_zeros_or_sixteen_ones) {
 }
 
 TEST_F(Objects, may_be_as_large_as_the_arena) {
-  ASSERT_THAT(put(client_, id_of("evicted for it"), "small"), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(client_, id_of("evicted for it"), "small"), Gives(OBJ_OK));
   const std::string data = pattern(InProcessNode::kArenaBytes, 1);
   ASSERT_THAT(put(client_, id_of("all"), data), Gives(OBJ_OK));
   EXPECT_EQ(free_bytes(), 0u);
@@ -122,7 +122,12 @@ TEST_F(Objects, of_an_id_exist_once) {
   obj_buffer buffer{};
   ASSERT_THAT(obj_create(client_.get(), &id, 10, 0, 0, &buffer), Gives(OBJ_OK));
   const Client other = node_.open();
-  EXPECT_THAT(put(other, id, "second"), Gives(OBJ_EEXISTS));
+  // It may yet be aborted, so a put waits for it unless it asks not to.
+  EXPECT_THAT(put(other, id, "second", {}, 10), Gives(OBJ_ETIMEOUT));
+  obj_put_options hurried = OBJ_PUT_OPTIONS_INIT;
+  hurried.flags = OBJ_PUT_MISS_FAST;
+  EXPECT_THAT(obj_put_with(other.get(), &id, "second", 6, nullptr, 0, OBJ_FOREVER, &hurried),
+              Gives(OBJ_EEXISTS));
   std::memcpy(buffer.data, "the first!", 10);
   ASSERT_THAT(obj_seal(client_.get(), &buffer), Gives(OBJ_OK));
   EXPECT_THAT(put(other, id, "third"), Gives(OBJ_EEXISTS));

@@ -21,12 +21,13 @@ TEST_F(OwnerPins, keep_an_object_after_their_client_is_gone_until_they_end) {
   const std::string data = pattern(1 << 20, 1);
   {
     const Client owner = node_.open();
-    ASSERT_THAT(put(owner, id_, data), Gives(OBJ_OK));
+    ASSERT_THAT(put_cache(owner, id_, data), Gives(OBJ_OK));
     ASSERT_THAT(obj_pin(owner.get(), &id_, "job 7"), Gives(OBJ_OK));
   }
   const auto churn = [&](int from) {
     for (int n = from; n < from + 64; n++) {
-      ASSERT_THAT(put(client_, id_of(std::to_string(n)), std::string(1 << 20, 'x')), Gives(OBJ_OK));
+      ASSERT_THAT(put_cache(client_, id_of(std::to_string(n)), std::string(1 << 20, 'x')),
+                  Gives(OBJ_OK));
     }
   };
   churn(0);

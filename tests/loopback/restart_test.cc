@@ -43,7 +43,7 @@ class Restarts : public testing::Test {
   void churn() {
     for (int i = 0; i < 40; i++) {
       ASSERT_THAT(
-          put(client_, id_of("churn " + std::to_string(i)), pattern(kMiB, 99), {}, kPatienceMs),
+          put_cache(client_, id_of("churn " + std::to_string(i)), pattern(kMiB, 99), kPatienceMs),
           Gives(OBJ_OK));
     }
   }
@@ -128,7 +128,7 @@ TEST_F(Restarts, continue_a_long_multi_get_at_any_stage) {
 
 TEST_F(Restarts, honour_the_pins_of_a_client_that_never_calls) {
   const std::string data = pattern(kMiB, 1);
-  ASSERT_THAT(put(client_, id_, data), Gives(OBJ_OK));
+  ASSERT_THAT(put_cache(client_, id_, data), Gives(OBJ_OK));
   obj_view view{};
   ASSERT_THAT(get(client_, id_, view), Gives(OBJ_OK));
   const void* const bytes = view.data;

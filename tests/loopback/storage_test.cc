@@ -515,12 +515,12 @@ TEST(DrainToDisk, keeps_no_client_waiting_and_is_cut_short_by_a_second_signal) {
     ::kill(objd.pid(), SIGTERM);
     return objd.has_ended();
   }));
-  EXPECT_EQ(objd.terminate(), 0);
+  EXPECT_EQ(objd.terminate(), 3) << "it has lost a kept object";
 }
 
 TEST(CleanStop, tells_of_what_only_memory_holds) {
   TempDir directory;
-  ObjdProcess objd({"--spill-directory", directory.path()});
+  ObjdProcess objd({"--spill-directory", directory.path(), "--drain-to-disk", "false"});
   const auto stop_with = [&](const std::vector<const char*>& put_ids, const char* spilled) {
     {
       const Client client = objd.open();
@@ -533,11 +533,11 @@ TEST(CleanStop, tells_of_what_only_memory_holds) {
     EXPECT_EQ(objd.terminate(), 0);
     return objd.output();
   };
-  EXPECT_EQ(events_in(stop_with({"a"}, "a"), "objects_left_in_memory"), 0U);
+  EXPECT_EQ(events_in(stop_with({"a"}, "a"), "kept_objects_lost"), 0U);
   objd.restart();
   const std::string log = stop_with({"b", "c", "d"}, "c");
-  EXPECT_EQ(events_in(log, "objects_left_in_memory"), 1U);
-  EXPECT_NE(log.find("event=objects_left_in_memory objects=2 "), std::string::npos) << log;
+  EXPECT_EQ(events_in(log, "kept_objects_lost"), 1U);
+  EXPECT_NE(log.find("event=kept_objects_lost objects=2 "), std::string::npos) << log;
 }
 
 TEST(NoStorage, spill_says_so) {

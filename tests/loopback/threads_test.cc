@@ -59,14 +59,16 @@ class Worker {
 
  private:
   void put_one(uint64_t number, const obj_id& id) {
-    const int status = put(client_, id, content(number, random_()), {}, 1000);
+    const int status = put_cache(client_, id, content(number, random_()), 1000);
     EXPECT_TRUE(status == OBJ_OK || status == OBJ_EEXISTS) << obj_last_error();
   }
 
   void create_one(uint64_t number, const obj_id& id) {
     const std::string data = content(number, random_());
     obj_buffer buffer{};
-    const int status = obj_create(client_.get(), &id, data.size(), 0, 1000, &buffer);
+    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+    options.flags = OBJ_PUT_CACHE;
+    const int status = obj_create_with(client_.get(), &id, data.size(), 0, 1000, &options, &buffer);
     if (status == OBJ_EEXISTS) return;
     ASSERT_THAT(status, Gives(OBJ_OK));
     data.copy(static_cast<char*>(buffer.data), data.size());

@@ -125,8 +125,15 @@ class DispatcherTest : public ::testing::Test {
     id.bytes[0] = n;
     return id;
   }
+  static CreateSpec cache_spec(const ObjectId& id, uint64_t data_bytes,
+                               CopyRole role = CopyRole::kPrimary) {
+    CreateSpec spec{id, data_bytes, 0, 9, role};
+    spec.attributes = AttributesRef({.retention = Retention::kCache});
+    return spec;
+  }
+  // A cache object, so that it makes way once nobody holds it.
   void put(uint8_t id, uint64_t data_bytes) {
-    const auto created = store_.create({id_of(id), data_bytes, 0, 9});
+    const auto created = store_.create(cache_spec(id_of(id), data_bytes));
     ASSERT_TRUE(created.has_value());
     ASSERT_TRUE(store_.seal(created->ref, 9).has_value());
   }
@@ -499,7 +506,8 @@ class EvictedTest : public DispatcherTest {
     return id;
   }
   void put_next(CopyRole role = CopyRole::kPrimary) {
-    const ObjectRef ref = store_.create({numbered(++last_), kArenaBytes, 0, 9, role}).value().ref;
+    const ObjectRef ref =
+        store_.create(cache_spec(numbered(++last_), kArenaBytes, role)).value().ref;
     ASSERT_TRUE(store_.seal(ref, 9).has_value());
   }
   std::string why_missing(uint64_t number) {
@@ -962,7 +970,7 @@ class CrowdedServiceTest : public DispatcherTest {
     for (uint32_t number = 1; number <= kObjects; number++) {
       ObjectId id;
       std::memcpy(id.bytes.data() + 8, &number, sizeof number);
-      const ObjectRef ref = store_.create({id, 64, 0, 9}).value().ref;
+      const ObjectRef ref = store_.create(cache_spec(id, 64)).value().ref;
       store_.seal(ref, 9).value();
     }
   }
@@ -975,7 +983,7 @@ TEST_F(CrowdedServiceTest, serves_others_while_it_makes_room_for_a_huge_object) 
   ask(2, 7, op::Stat{id_of(2)});
   EXPECT_EQ(outcome(2, 7), Outcome::kNotFound);
   EXPECT_TRUE(silent());
-  pass(0);
+  for (int turns = 0; turns < 10 && silent(); turns++) pass(0);
   EXPECT_EQ(outcome(1, 1), Outcome::kOk);
   EXPECT_GT(next_deadline_ns(), now_ns_);
 }

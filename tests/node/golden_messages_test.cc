@@ -24,6 +24,7 @@
 #include "directory/replication_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic.hh"
+#include "directory/turn_messages.hh"
 #include "directory/wire/bundle.hh"
 #include "directory/wire/loss_message.hh"
 #include "fabric/direct/wire.hh"
@@ -181,7 +182,6 @@ TEST(GoldenMessages, members_to_the_leader) {
              "073a0001000500020000000101002d00a1a200000000000000000000000000000300000000000000"
              "000000000000000003000000000000000000000000");
   all.expect(members::Restarting{1}, "08040001000000");
-  all.expect(members::Open{}, "090000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -192,8 +192,7 @@ TEST(GoldenMessages, members_from_the_leader) {
   all.expect(members::Absence{2, true}, "0105000200000001");
   all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
   all.expect(members::Admitted{}, "030000");
-  all.expect(members::Flush{1, true}, "040900010000000000000001");
-  all.expect(members::Opened{}, "0c0000");
+  all.expect(members::Flush{1}, "0408000100000000000000");
   all.expect(members::Left{}, "050000");
   all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored},
              "060900010000000000000003");
@@ -207,69 +206,65 @@ TEST(GoldenMessages, members_from_the_leader) {
 }
 
 constexpr replication::Terms kTerms{true, false, replication::Fingerprint{kId, 7, false, true}};
-constexpr replication::Guest kGuest{1, 2, true, false, true, 3, 4};
-constexpr replication::Vacancy kVacancy{1, 2, {4, 5}, {6, 7}};
+constexpr replication::Guest kGuest{1, 2, false, true, 3, 4};
+constexpr replication::Vacancy kVacancy{1, 2, {4, 5}};
 
 TEST(GoldenMessages, replicas_to_the_directory) {
   Goldens<replication::ToDirectory> all;
-  all.expect(replication::NodeState{"rack", true, 2, 3, 4, 5, 6, false, true, 7},
-             "00390004007261636b01020000000000000003000000000000000400000000000000050000000000"
-             "0000060000000000000000010700000000000000");
-  all.expect(
-      replication::Request{kId,
-                           9,
-                           replication::Purpose::kTakeBack,
-                           true,
-                           2,
-                           false,
-                           {false, true, {}, replication::Guest{1, 2, true, false, true, 3, 4, 5}},
-                           true},
-      "014800a1a2000000000000000000000000000009000000030102002d000001000127000100000000"
-      "0000000200000000000000010001030000000000000004000000000000000500000001");
+  all.expect(replication::NodeState{"rack", true, 2, 3, 5, 6, false, true, 7},
+             "00310004007261636b01020000000000000003000000000000000500000000000000060000000000"
+             "000000010700000000000000");
+  all.expect(replication::Request{kId,
+                                  9,
+                                  replication::Purpose::kTakeBack,
+                                  true,
+                                  2,
+                                  {false, true, {}, replication::Guest{1, 2, false, true, 3, 4, 5}},
+                                  true},
+             "014600a1a20000000000000000000000000000090000000301022c00000100012600010000000000"
+             "000002000000000000000001030000000000000004000000000000000500000001");
   all.expect(replication::OrderEnded{kId, 1, replication::Reply::kOtherPut, "why"},
              "021e00a1a200000000000000000000000000000100000000000000050300776879");
   all.expect(replication::ListMembers{}, "030000");
   all.expect(kVacancy,
-             "04340001000000000000000200000000000000100004000000000000000500000000000000100006"
-             "000000000000000700000000000000");
+             "04220001000000000000000200000000000000100004000000000000000500000000000000");
   all.expect(replication::OrderAdvanced{kId, 2},
              "061800a1a200000000000000000000000000000200000000000000");
   all.expect(replication::Offer{kId, 9, kGuest},
-             "053d00a1a20000000000000000000000000000090000002700010000000000000002000000000000"
-             "000100010300000000000000040000000000000000000000");
+             "053c00a1a20000000000000000000000000000090000002600010000000000000002000000000000"
+             "0000010300000000000000040000000000000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
 TEST(GoldenMessages, replicas_from_the_directory) {
-  const replication::Order order{
-      kId, 9, 2, replication::Action::kCancel, true, 3, kTerms, 6, sample_source()};
+  const replication::Order order{kId, 9,      2, replication::Action::kCancel,
+                                 3,   kTerms, 6, sample_source()};
   replication::Order urgent = order;
   urgent.is_urgent = true;
   Goldens<replication::ToNode> all;
   all.expect(urgent,
-             "008f00a1a20000000000000000000000000000090000000200000000000000050103000000000000"
-             "0020000100011a00a1a2000000000000000000000000000007000000000000000001000600000000"
-             "000000013b0001000000000000000200000003000000050000000000000000000600000007000000"
-             "00000000080000000000000009000000000000000a0000000101");
+             "008e00a1a20000000000000000000000000000090000000200000000000000050300000000000000"
+             "20000100011a00a1a200000000000000000000000000000700000000000000000100060000000000"
+             "0000013b000100000000000000020000000300000005000000000000000000060000000700000000"
+             "000000080000000000000009000000000000000a0000000101");
   all.expect(replication::Answer{kId, 9, replication::Purpose::kDrain,
                                  replication::AnswerCode::kRival, 2, 3, 4, true, "why", true},
              "012900a1a20000000000000000000000000000090000000108020000000300000004000000010300"
              "77687901");
   all.expect(replication::HeirLost{}, "020000");
-  all.expect(replication::Summary{2, 3, true, 4, "a", true},
-             "031d000200000000000000030000000000000001040000000000000001006101");
+  all.expect(replication::Summary{2, 3, true}, "0311000200000000000000030000000000000001");
   all.expect(replication::MemberInfo{2, "rack", true}, "040b000200000004007261636b01");
   all.expect(replication::GuestOrder{urgent, kGuest},
-             "05ba008f00a1a2000000000000000000000000000009000000020000000000000005010300000000"
-             "00000020000100011a00a1a200000000000000000000000000000700000000000000000100060000"
-             "0000000000013b000100000000000000020000000300000005000000000000000000060000000700"
-             "000000000000080000000000000009000000000000000a0000000101270001000000000000000200"
-             "0000000000000100010300000000000000040000000000000000000000");
+             "05b8008e00a1a2000000000000000000000000000009000000020000000000000005030000000000"
+             "000020000100011a00a1a20000000000000000000000000000070000000000000000010006000000"
+             "00000000013b00010000000000000002000000030000000500000000000000000006000000070000"
+             "0000000000080000000000000009000000000000000a000000010126000100000000000000020000"
+             "000000000000010300000000000000040000000000000000000000");
   all.expect(replication::OrderAdvanced{kId, 2},
              "071800a1a200000000000000000000000000000200000000000000");
   all.expect(replication::Declined{kId, 9, kVacancy, true},
-             "064b00a1a20000000000000000000000000000090000003400010000000000000002000000000000"
-             "0010000400000000000000050000000000000010000600000000000000070000000000000001");
+             "063900a1a20000000000000000000000000000090000002200010000000000000002000000000000"
+             "0010000400000000000000050000000000000001");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -294,16 +289,15 @@ TEST(GoldenMessages, commits) {
   EXPECT_EQ(to_leader.missing(), 0U);
 
   Goldens<commits::ToNode> to_node;
-  to_node.expect(commits::Stage{kId, sample_source(), 2, true, false},
-                 "005700a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
+  to_node.expect(commits::Stage{kId, sample_source(), 2},
+                 "005500a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
                  "00000000000000060000000700000000000000080000000000000009000000000000000a00000001"
-                 "02000000000000000100");
+                 "0200000000000000");
   to_node.expect(commits::Refused{put, commits::Refused::Why::kNotStored},
                  "011b001800a1a20000000000000000000000000000050000000000000002");
   to_node.expect(commits::Publish{put, true},
                  "021b001800a1a20000000000000000000000000000050000000000000001");
   to_node.expect(commits::Settled{}, "030000");
-  to_node.expect(commits::Drop{put}, "041a001800a1a200000000000000000000000000000500000000000000");
   EXPECT_EQ(to_node.missing(), 0U);
 }
 
@@ -361,13 +355,32 @@ TEST(GoldenMessages, losses_and_progress) {
   EXPECT_EQ(progress.missing(), 0U);
 }
 
+TEST(GoldenMessages, turns) {
+  namespace turns = directory::turns;
+  Goldens<turns::ToLeader> to_leader;
+  to_leader.expect(
+      turns::Claims{{{kId, 1, 2, wire::sample_attributes(2), kLimitedUser, true}}},
+      "00400001003c00a1a200000000000000000000000000000100000000000000020000001600000001"
+      "00020000000000000000000000000000006e6e0500e90300000101");
+  to_leader.expect(turns::Ended{{kId}}, "0112000100a1a20000000000000000000000000000");
+  to_leader.expect(turns::Stands{{kId, 5}},
+                   "021a001800a1a200000000000000000000000000000500000000000000");
+  EXPECT_EQ(to_leader.missing(), 0U);
+
+  Goldens<turns::ToNode> to_node;
+  to_node.expect(turns::Grants{{{1, turns::Verdict::Kind::kAwaiting, 2, 3, 4}}},
+                 "0017000100130001000602000000030000000000000004000000");
+  to_node.expect(turns::Coming{kId, 2}, "011400a1a2000000000000000000000000000002000000");
+  to_node.expect(turns::GiveWay{{kId, 5}},
+                 "021a001800a1a200000000000000000000000000000500000000000000");
+  EXPECT_EQ(to_node.missing(), 0U);
+}
+
 TEST(GoldenMessages, claims_and_names) {
   using wire::ClaimMessage;
-  expect_record(
-      ClaimMessage{
-          ClaimMessage::Kind::kNotOwner, kId, 2, 3, true, 4, kLimitedUser, 6, true, true, {7}},
-      "3a0005a1a20000000000000000000000000000020000000000000003000000010104000000000000"
-      "000500e903000001060000000101010007000000");
+  expect_record(ClaimMessage{ClaimMessage::Kind::kLost, kId, 2, 3, 4, kLimitedUser, 6, true, {7}},
+                "380006a1a20000000000000000000000000000020000000000000003000000010400000000000000"
+                "0500e9030000010600000001010007000000");
   const ListCursor cursor{ListPart::kEnd, 3, 4, "after"};
   const ListQuery query{.prefix = "a",
                         .from = cursor,
@@ -390,7 +403,7 @@ TEST(GoldenMessages, claims_and_names) {
   expect_record(directory::ListAnswer{2, false, page, true},
                 "75000200000000000000006900030077687914000203000000040000000000000005006166746572"
                 "0101004500a1a2000000000000000000000000000004010000000000000002000000030000000500"
-                "000000000000160001000100020000000000000000000000000000006e6e060000000800000001");
+                "000000000000160000000100020000000000000000000000000000006e6e060000000800000001");
 }
 
 // The bytes are today's, and today's decoder takes them.
@@ -423,8 +436,8 @@ TEST(GoldenMessages, fixed_ones_to_the_directory) {
                "040000007c000000ffffffff010018000c0000000000000007000000000000000000000000000000"
                "00000000000000000000000000000000000000000700000000000000000000000000000004000000"
                "00000000000000000800000000000000000000000000000020030000000000001800000008000000"
-               "f7fffffff7ffffff08000000f8000000380000000300170010000000000000000100010002000000"
-               "0000000000000000000000006e6e01000100040000000000000000000000000000006e6e6e6e0100"
+               "f7fffffff7ffffff08000000f8000000380000000300170010000000000000000000010002000000"
+               "0000000000000000000000006e6e00000100040000000000000000000000000000006e6e6e6e0000"
                "0100080000000000000000000000000000006e6e6e");
   expect_fixed(wire::encode_bare(writer, kInventoryBegin, 9),
                "4f4a445200000400200000000000000009000000000000000000000000000000");
@@ -458,10 +471,8 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
   wire::MessageWriter writer;
   writer.begin(kReported, 9);
   writer.add_body(wire::ReportedBody{3, 0});
-  writer.add(kId);
   expect_fixed(writer.finish(),
-               "4f4a4452000083003800000001000000090000000000000000000000000000000300000000000000"
-               "a1a20000000000000000000000000000");
+               "4f4a4452000083002800000000000000090000000000000000000000000000000300000000000000");
   writer.begin(kLocated, 9);
   writer.add(wire::sample_answer(2));
   directory::Answer silent;
@@ -472,7 +483,7 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
                "4f4a445200008600b60000000200000009000000000000000000000000000000d007000000000000"
                "02000000220000000200000001021600070000000000000040000000000000000000feffffffffff"
                "0000000000010000010000000800000080000000000000000100fdffffffffff0000000000020000"
-               "020000000900000001000100020000000000000000000000000000006e6e00000000000000000000"
+               "020000000900000000000100020000000000000000000000000000006e6e00000000000000000000"
                "00000200000000000000070000000000000000000000");
   const std::vector changes = wire::sample_changes();
   const std::span all(changes);
@@ -489,7 +500,7 @@ TEST(GoldenMessages, fixed_ones_from_the_directory) {
                "00000000000000000000000000000000000000000000000040000000000000000000feffffffffff"
                "00000000000100000100000008000000030000000000000000000000000000000400000000000000"
                "00000000000000000000000000000000000000000000000000000000000000000000000000000000"
-               "00000000000000000000000000000000040003000000000000000000000000000100010002000000"
+               "00000000000000000000000000000000040003000000000000000000000000000000010002000000"
                "0000000000000000000000006e6e");
   const std::vector<directory::PromoteOrder> orders{{kId, 2, 3}};
   expect_fixed(wire::encode_records<directory::PromoteOrder>(writer, kPromoteOrders, 0, orders),

@@ -72,7 +72,7 @@ Result<Operation> decode_with(RequestOp kind, const std::string& name, const Att
 }
 
 TEST(Decode, reads_the_options_of_a_put_from_the_block_of_its_tag) {
-  const Attributes given{.retention = Retention::kKeep, .scope = scope_id_of("job"), .name = "x"};
+  const Attributes given{.retention = Retention::kCache, .scope = scope_id_of("job"), .name = "x"};
   const auto create = std::get<op::Create>(*decode_with(RequestOp::kCreate, "x", given, "job"));
   EXPECT_EQ(*create.attributes, given);
   EXPECT_EQ(create.scope_name, "job");

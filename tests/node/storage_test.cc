@@ -112,7 +112,7 @@ struct SpillingStore {
   }
   // The code of why not.
   std::optional<ErrorCode> put(uint64_t number, uint64_t bytes, uint64_t version = 0,
-                               Retention retention = Retention::kDefault) {
+                               Retention retention = Retention::kKeep) {
     CreateSpec spec{numbered_id(number), bytes, 0, 1};
     spec.attributes = AttributesRef({.retention = retention});
     const auto made = store.create(spec);
@@ -1142,7 +1142,7 @@ class CacheOnDisk : public testing::Test {
 };
 
 TEST_F(CacheOnDisk, yields_least_recently_used_first_and_other_objects_never) {
-  ASSERT_FALSE(store(1, Retention::kDefault));
+  ASSERT_FALSE(store(1, Retention::kKeep));
   ASSERT_FALSE(store(2, Retention::kKeep));
   for (uint64_t number = 3; number <= 6; number++) ASSERT_FALSE(store(number, Retention::kCache));
   node_.restore(3);

@@ -594,7 +594,7 @@ TEST(SpillFaults, one_damaged_byte_of_an_entry_is_repaired) {
   {
     FakeTier tier(storage);
     WriteOrder order = tier.probe().write_order(1, 4096);
-    order.copy.attributes = AttributesRef({.retention = Retention::kKeep});
+    order.copy.attributes = AttributesRef({.retention = Retention::kCache});
     tier->write({&order, 1});
     tier.run();
   }

@@ -176,7 +176,7 @@ TEST_F(OldSegment, becomes_format_3_with_its_first_extension_and_stays_so) {
     ASSERT_EQ(tier.write(3, kDescribed)->segment, 1U);
     EXPECT_EQ(format_of(segment_in(storage_)), 2U);
     WriteOrder order = tier.probe().write_order(7, kDescribed);
-    order.copy.attributes = AttributesRef({.retention = Retention::kKeep, .is_durable = true});
+    order.copy.attributes = AttributesRef({.is_durable = true});
     durable = order.copy;
     tier->write({&order, 1});
     tier.run();

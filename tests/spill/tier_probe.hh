@@ -25,7 +25,7 @@ namespace obj {
 
 inline AttributesRef attributes_for(uint64_t number) {
   if (number % 4 == 0) return {};
-  Attributes attributes{.retention = Retention::kKeep, .replicas = 2, .scope = number};
+  Attributes attributes{.replicas = 2, .scope = number};
   attributes.ttl_ms = number * 3;
   if (number % 4 == 2) attributes.name.assign(kNameBytesMax, static_cast<char>('a' + number % 26));
   if (number % 4 == 3)

@@ -60,7 +60,7 @@ class BusyClient {
   void put_one() {
     const obj_id id = any_id();
     const std::string data(any_size(), letter());
-    expect(put(client_, id, data, {}, static_cast<int32_t>(random_() % 3)));
+    expect(put_cache(client_, id, data, static_cast<int32_t>(random_() % 3)));
   }
 
   void create_one() {

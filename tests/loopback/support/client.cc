@@ -38,6 +38,13 @@ int put(const Client& client, const obj_id& id, std::string_view data, std::stri
                  timeout_ms);
 }
 
+int put_cache(const Client& client, const obj_id& id, std::string_view data, int32_t timeout_ms) {
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_CACHE;
+  return obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, timeout_ms,
+                      &options);
+}
+
 int get(const Client& client, const obj_id& id, obj_view& view, int32_t timeout_ms) {
   return obj_get(client.get(), &id, timeout_ms, &view);
 }

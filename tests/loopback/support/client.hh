@@ -36,6 +36,9 @@ std::string pattern(size_t size, uint64_t seed);
 
 int put(const Client& client, const obj_id& id, std::string_view data,
         std::string_view metadata = {}, int32_t timeout_ms = 0);
+// The same for a cache object, which a full node evicts.
+int put_cache(const Client& client, const obj_id& id, std::string_view data,
+              int32_t timeout_ms = 0);
 int get(const Client& client, const obj_id& id, obj_view& view, int32_t timeout_ms = 0);
 bool contains(const Client& client, const obj_id& id);
 

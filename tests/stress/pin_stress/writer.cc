@@ -32,9 +32,11 @@ class Writer {
     // The name may still be there from its last version. Deleting what is not there is fine, and
     // the delete is before the put in the ring.
     obj_delete_async(client_.get(), &ids_[place], &requests_[2 * place]);
-    obj_put_async(client_.get(), &ids_[place], words_[place].data(),
-                  Content::words_of(version) * sizeof(uint64_t), nullptr, 0, 1000,
-                  &requests_[2 * place + 1]);
+    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+    options.flags = OBJ_PUT_CACHE;
+    obj_put_with_async(client_.get(), &ids_[place], words_[place].data(),
+                       Content::words_of(version) * sizeof(uint64_t), nullptr, 0, 1000, &options,
+                       &requests_[2 * place + 1]);
   }
 
   bool finish_all() {
