@@ -291,7 +291,7 @@ TEST(Cluster, directory_that_was_cut_off_never_says_unknown_of_what_is_held) {
     const uint64_t seed = seeds();
     SCOPED_TRACE("seed " + std::to_string(seed));
     FakeCluster cluster(seed, 3, kIds);
-    cluster.nodes[2]->put(5);
+    cluster.nodes[2]->put(5, CopyState::kSealed, Retention::kKeep);
     ASSERT_TRUE(cluster.run_until(20'000, [&] { return cluster.quiet(); }));
     cluster.run_ms(5000);
     cluster.network.cuts_per_1000 = 1000;
@@ -397,6 +397,9 @@ TEST(Cluster, restarted_directory_never_says_unknown_of_what_is_held) {
     }
     cluster.run_ms(500);
     cluster.start_directory();
+    cluster.step();
+    // As on the Hello of a real node, which shows that the directory has lost its store.
+    cluster.server().state().await_strangers(3000 * kMs);
     ASSERT_TRUE(cluster.run_until(30'000, [&] { return cluster.quiet(); }));
   }
   EXPECT_EQ(found, 5 * static_cast<int>(kNodes * kIds));

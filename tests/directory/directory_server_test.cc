@@ -117,7 +117,7 @@ TEST(DirectoryServer, answers_a_whole_brief_lookup_however_long_the_names_are) {
   std::vector<uint64_t> numbers;
   std::vector<CopyReport> expected;
   for (uint32_t number = 0; number < wire::kLookupIdsMax; number++) {
-    const Attributes brief{.retention = static_cast<Retention>(number % 3),
+    const Attributes brief{.retention = static_cast<Retention>(number / 2 % 2),
                            .is_replacing = number % 2 == 0};
     Attributes full = brief;
     full.name = std::string(900, 'n') + std::to_string(number);
@@ -153,7 +153,9 @@ TEST(DirectoryServer, acknowledges_reports_with_refusals) {
   beyond.copy.offset = UINT64_MAX;
   service.transport.take_sent();
   service.say_reports(2, 3, {sealed(5, 1, 1, other), beyond});
-  const auto sent = service.sent_to(2);
+  auto sent = service.sent_to(2);
+  const auto is_topic = [](const SentMessage& each) { return each.type() == Type::kTopic; };
+  EXPECT_EQ(std::erase_if(sent, is_topic), 1u) << "the order to give way";
   ASSERT_EQ(sent.size(), 2u);
   // The holder must know what is hidden before it takes an acknowledged put for shown.
   EXPECT_EQ(sent[0].as<wire::Changes>().changes.size(), 2u);
@@ -328,12 +330,12 @@ struct Crowd : Service {
       ids.push_back(i);
       batch.push_back(sealed(i, i));
     }
+    join(1);
+    join(2);
     for (PeerId peer = 1000; peer < 1200; peer++) {
       up(peer);
       say_ids(peer, Type::kSubscribe, 1, ids);
     }
-    join(1);
-    join(2);
     transport.take_sent();
   }
   size_t changes_sent() {

@@ -14,10 +14,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <variant>
 #include <vector>
 
+#include "base/fields.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/server/directory_server.hh"
+#include "directory/turn_messages.hh"
 #include "tests/directory/fake_network.hh"
 #include "tests/directory/test_directory.hh"
 
@@ -32,7 +35,7 @@ inline std::map<NodeId, Location> by_node(const Located& located) {
 inline std::string directory_name(size_t index) { return "directory:" + std::to_string(index + 1); }
 
 // One node's process. Objects are id_of(0) to id_of(ids - 1).
-class FakeNode : public DirectoryClientOwner, public LocationListener {
+class FakeNode : public DirectoryClientOwner, public LocationListener, public TopicListener {
  public:
   FakeNode(FakeNetwork& network, NodeRef self, uint32_t ids, size_t directories, uint64_t seed,
            uint64_t now_ns)
@@ -42,6 +45,7 @@ class FakeNode : public DirectoryClientOwner, public LocationListener {
         ids_(ids) {
     endpoint.set_handler(client);
     client.listen(*this);
+    client.listen(Topic::kTurns, *this);
   }
 
   static DirectoryClientOptions options(NodeRef self, size_t directories) {
@@ -57,10 +61,16 @@ class FakeNode : public DirectoryClientOwner, public LocationListener {
     const uint64_t generation = ++generations_;
     set(held_report(id, shape, copy_of(static_cast<uint32_t>(id), generation, state)));
   }
-  void put(uint64_t id, CopyState state = CopyState::kSealed) {
+  // It claims no turn. A cache object leaves no trace when its last copy goes.
+  void put(uint64_t id, CopyState state = CopyState::kSealed,
+           Retention retention = Retention::kCache) {
     const uint32_t origin = origin_of(ref, static_cast<uint32_t>(id), generations_ + 1);
     hold(id,
-         {.data_bytes = origin % 4096, .metadata_bytes = 0, .origin = origin, .version = stamp()},
+         {.data_bytes = origin % 4096,
+          .metadata_bytes = 0,
+          .origin = origin,
+          .version = stamp(),
+          .attributes = AttributesRef({.retention = retention})},
          state);
   }
   void seal(uint64_t id) {
@@ -123,6 +133,18 @@ class FakeNode : public DirectoryClientOwner, public LocationListener {
     CopyReport report = own->second;
     report.copy.role = CopyRole::kPrimary;
     set(report);
+  }
+
+  // ---- TopicListener ---------------------------------------------------------------------------
+  bool on_topic_message(size_t /*directory*/, std::span<const std::byte> message) override {
+    const auto batch = decode_batch<turns::ToNode>(message);
+    if (!batch) return false;
+    for (const turns::ToNode& each : *batch) {
+      const PutName& put = std::get<turns::GiveWay>(each).put;
+      const auto own = held.find(put.id);
+      if (own != held.end() && own->second.shape.version == put.version) drop(put.id);
+    }
+    return true;
   }
 
   NodeRef ref;

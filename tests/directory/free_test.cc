@@ -71,7 +71,7 @@ TEST(Free, reaches_copies_of_every_put_of_the_id) {
       2, {sealed(5, 2, 20, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1, .version = 6})});
   EXPECT_EQ(directory.state.delete_up_to({id_of(5), kDeleted}), 2u);
   EXPECT_EQ(directory.take_orders(),
-            (Orders{order(1, 5), {2, {Tombstone::of_put(id_of(5), 6, 1)}}}));
+            (Orders{{2, {Tombstone::of_put(id_of(5), 6, 1)}}, order(1, 5)}));
   EXPECT_EQ(directory.holders(5), Holders{});
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.holders(5), Holders{});

@@ -140,6 +140,7 @@ TEST(Subscriptions, one_peers_subscriptions_are_limited) {
 
 TEST(Subscriptions, lookups_of_unknown_ids_leave_nothing_behind) {
   TestDirectory directory;
+  directory.join(1);
   for (uint64_t id = 0; id < 1000; id++) {
     EXPECT_EQ(directory.lookup(id).status, LookupStatus::kUnknown);
   }

@@ -115,7 +115,7 @@ TEST(Wire, bytes_lie_where_the_document_says) {
   EXPECT_EQ(at(32 + 52), 1u);           // held
   EXPECT_EQ(at(32 + 56), 9u);           // version
   EXPECT_EQ(at(32 + 64 + 54), 22u);     // the second one's attribute bytes
-  EXPECT_EQ(at(32 + 64 * 64), 1u);      // its attributes, behind the records: keep
+  EXPECT_EQ(at(32 + 64 * 64), 0u);      // its attributes, behind the records: keep
   EXPECT_EQ(at(32 + 64 * 64 + 4), 2u);  // scope
 }
 

@@ -219,7 +219,9 @@ TEST_F(SharedDiskOfTwoDirectories, a_delete_in_a_dead_nodes_name_reaches_one_tha
   cluster.run_ms(15'000);
   cluster.kill_directory(0);
   cluster.run_ms(5000);
-  EXPECT_EQ(ask(2, op::Get{whole_id(1), 50, 0}).completion.outcome, Outcome::kNotFound);
+  EXPECT_TRUE(cluster.directory_state(1).describe(whole_id(1)).copies.empty());
+  // Only a leader says that a name is absent.
+  EXPECT_EQ(ask(2, op::Get{whole_id(1), 50, 0}).completion.outcome, Outcome::kTimeout);
   EXPECT_TRUE(node(2).objects.directory.connected());
 }
 

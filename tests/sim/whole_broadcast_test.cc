@@ -44,7 +44,7 @@ class WholeBroadcast : public ::testing::Test {
     ASSERT_TRUE(cluster_.settle());
   }
   void put() {
-    ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, bytes_), kind_));
+    ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, bytes_)));
     ASSERT_TRUE(cluster_.settle());
   }
   // Node 2 has finished its get afterwards.
@@ -128,7 +128,6 @@ class WholeBroadcast : public ::testing::Test {
   }
 
   ObjectId id_ = whole_id(1);
-  Attributes kind_;
   uint32_t last_ = kLast;
   size_t bytes_ = kBytes;
   size_t objects_ = 1;  // that an arena holds
@@ -419,12 +418,12 @@ class WholeBroadcastInRounds : public WholeBroadcast,
 INSTANTIATE_TEST_SUITE_P(Seeds, WholeBroadcastInRounds, ::testing::Range<uint64_t>(0, 100));
 
 TEST_P(WholeBroadcastInRounds, gets_fail_when_the_only_whole_copy_dies) {
-  kind_.retention = Retention::kCache;  // a get of a kept object waits until that is lost
   start_chain();
   cluster_.kill_node(kHolder);
-  ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); }, 8'000));
+  ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); },
+                                 directory::DirectoryOptions().loss_timeout_ms + 8'000));
   for (const auto& [reader, tag] : gets_) {
-    EXPECT_EQ(answer(reader)->completion.outcome, session::Outcome::kUnavailable) << reader;
+    EXPECT_EQ(answer(reader)->completion.outcome, session::Outcome::kLost) << reader;
   }
 }
 

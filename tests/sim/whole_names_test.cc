@@ -75,7 +75,8 @@ TEST_F(WholeNames, pages_agree_with_a_model_while_objects_come_and_go) {
       const std::string name = random_text(1 + random() % 4);
       const auto holder = static_cast<uint32_t>(1 + object_id_from_name(name).bytes[0] % 3);
       if (model.erase(name) == 1) {
-        cluster_.node(holder).store.remove(object_id_from_name(name));
+        WholeNode& node = cluster_.node(holder);
+        node.await(node.ask(op::Delete{object_id_from_name(name)}));
       } else {
         model.insert(name);
         put(holder, name);

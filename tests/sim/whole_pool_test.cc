@@ -48,6 +48,7 @@ TEST_F(Pool, a_new_leader_pools_although_a_member_is_dead) {
   cluster.kill_node(3);
   cluster.start_directory(0, {.rebuild_grace_ms = 500});
   cluster.run_ms(3000);
+  timeout_ms = 20'000;  // the first put waits for the dead member, which may hold its name
   EXPECT_EQ(fill(1, 0, kRoom + 4, kKept), kRoom + 4);
 }
 
@@ -68,9 +69,14 @@ TEST_P(AnyRetention, a_batch_larger_than_the_arena_loses_nothing) {
   std::vector<uint32_t> tags;
   for (uint32_t id = 0; id < 2 * kRoom; id++) tags.push_back(begin_create(1, id, attributes_));
   cluster.run_ms(300);
+  std::vector<uint32_t> seals;
   for (uint32_t id = 0; id < 2 * kRoom; id++) {
-    ASSERT_EQ(end_put(1, id, tags[id]).completion.outcome, Outcome::kOk) << id;
+    const session::Completion at = node(1).await(tags[id]).completion;
+    ASSERT_EQ(at.outcome, Outcome::kOk) << id;
+    node(1).fill(at.offset, whole_content(id, at.data_bytes));
+    seals.push_back(node(1).ask(op::Seal{{at.slot, at.generation}, timeout_ms}));
   }
+  for (const uint32_t seal : seals) ASSERT_EQ(await(1, seal).completion.outcome, Outcome::kOk);
   EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
 }
 
@@ -256,9 +262,11 @@ TEST_F(Pool, a_put_without_time_drops_rather_than_waits_behind_others) {
 
 TEST_F(Pool, a_host_that_hangs_delays_droppable_puts_once) {
   start({pooled(), pooled(128)});
+  cluster.step_ns = 250'000;  // a put takes four steps
   hang_pulls_from(1);
   EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 4 * kRoom, kCache), 4 * kRoom); }), 1000U);
   EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 500, 4 * kRoom, kCache), 4 * kRoom); }), 1000U);
+  cluster.run_ms(PoolGiver::kStallNs / kMs);
   EXPECT_EQ(pool(1).giver().counters().stalls, 1U);
 }
 

@@ -628,7 +628,7 @@ class RangeBesideGet : public Ranges {
     start(kHolder, 8 * kMiB);
     start(kReader);
     start(kThird, 8 * kMiB);
-    put(kHolder, 1, 6 * kMiB);
+    put(kHolder, 1, 6 * kMiB, 0, {.retention = Retention::kCache});
     EXPECT_TRUE(cluster.settle());
     cluster.node(kThird).objects.driver.manager().set_pull_bandwidth(kMiB, cluster.now_ns());
   }

@@ -495,7 +495,7 @@ TEST_F(Staged, its_condition_is_compared_at_the_commit) {
                                                ObjectDeleter::Scope::kMemoryAndStorage);
   cluster.run_ms(12'000);
   let_it_finish();
-  EXPECT_EQ(await(1, tag_), Outcome::kExists);
+  EXPECT_EQ(await(1, tag_), Outcome::kLost);
   EXPECT_FALSE(is_unknown);
 }
 
@@ -666,7 +666,8 @@ TEST_F(Replace, a_put_whose_writer_dies_before_its_answer_supersedes_a_lost_one)
   cut_off(3, false);
   start_and_settle({2});
   cluster.run_ms(1000);
-  expect_everywhere(2);
+  for (const uint32_t at : {1U, 2U, 3U}) EXPECT_EQ(read(at), 2U) << "node " << at << ": " << why;
+  EXPECT_EQ(node(3).objects.membership.review().withheld(), 1U);
 }
 
 TEST_F(Replace, a_crash_after_a_durable_replace_has_failed_leaves_the_old_value) {
@@ -733,15 +734,18 @@ TEST_F(Replace, a_conditional_one_never_outlasts_a_delete_of_its_version) {
 TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_try) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);
+  ASSERT_TRUE(cluster.settle());
+  cluster.network.set_dropping("directory:1", address_of(2), true);
   const uint32_t tag = node(2).ask(op::Delete{whole_id(1)});
-  cluster.step();
-  node(2).freeze(true);
   ASSERT_TRUE(cluster.run_until(
       [&] { return cluster.directory_state().describe(whole_id(1)).copies.empty(); }, 100));
+  cluster.run_ms(50);
   cut_off(2, true);
   ASSERT_EQ(put(3, 2, replacing(), only_version(0)), Outcome::kOk) << why;
-  node(2).freeze(false);
-  cluster.run_ms(100);
+  cluster.network.silent_steps_max = 50;  // node 2 gives up the link that holds the answer
+  cluster.run_ms(300);
+  cluster.network.silent_steps_max = 0;
+  cluster.network.set_dropping("directory:1", address_of(2), false);
   cut_off(2, false);
   EXPECT_EQ(await(2, tag), Outcome::kUnavailable);
   EXPECT_TRUE(is_unknown);

@@ -111,7 +111,9 @@ TEST_F(WholeReportsTest, a_node_that_begins_to_wait_reports_its_puts_at_once) {
   ASSERT_EQ(sent(kWriter), before);
   cluster_.node(kWriter).ask(op::Get{whole_id(2), 1000, 0, false});
   cluster_.step();
-  EXPECT_EQ(sent(kWriter), before + 2) << "the report and the subscription";
+  EXPECT_EQ(sent(kWriter), before + 1) << "the report and the subscription, in one bundle";
+  for (uint64_t ns = 0; ns < kTravelNs / 2; ns += kStepNs) cluster_.step();
+  EXPECT_EQ(cluster_.directory_state().describe(whole_id(1)).copies.size(), 1U);
 }
 
 TEST_F(WholeReportsTest, a_small_get_costs_one_message_and_its_copy_is_reported_later) {

@@ -82,15 +82,19 @@ TEST_F(Stop, pinned_and_viewed_objects_leave_too) {
   EXPECT_EQ(node(2).store.ledger().kept.objects, 2U);
 }
 
-TEST_F(Stop, refuses_new_puts_and_hands_on_one_that_is_sealed_meanwhile) {
+TEST_F(Stop, refuses_new_puts_and_hands_on_one_that_is_sealed_in_its_turn) {
   start({pooled(), pooled()});
-  const uint32_t open = begin_create(1, 0, kKept);
   ASSERT_EQ(fill(1, 1, 1, kKept), 1U);
   hang_pulls_from(1);
+  const uint32_t early = begin_create(1, 0, kKept);
+  const uint32_t late = begin_create(1, 3, kKept);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.put_claims.has_turn(whole_id(0)); }));
   node(1).begin_stop();
-  cluster.run_ms(50);
+  cluster.step();
   EXPECT_EQ(put(1, 2, kKept).completion.outcome, Outcome::kUnavailable);
-  EXPECT_EQ(end_put(1, 0, open).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(end_put(1, 0, early).completion.outcome, Outcome::kOk);
+  cluster.run_ms(50);
+  EXPECT_EQ(end_put(1, 3, late).completion.outcome, Outcome::kUnavailable);
   node(1).freeze_reads(false);
   cluster.stop_node(1);
   EXPECT_EQ(present(0, 2), 2U);

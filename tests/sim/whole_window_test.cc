@@ -54,7 +54,8 @@ class Window : public ::testing::Test {
     std::vector<std::byte> payload = content(id, bytes);
     payload.resize(transfer_bytes(bytes, 0));
     return disk.records[disk.next_offset++] = {
-               {.id = whole_id(id), .origin = id, .data_bytes = bytes}, std::move(payload)};
+               {.id = whole_id(id), .origin = id, .data_bytes = bytes, .version = id},
+               std::move(payload)};
   }
   WholeNode& start(uint32_t number, uint64_t arena_bytes, uint32_t chunk_bytes = kMiB) {
     WholeNodeOptions options;
@@ -599,7 +600,12 @@ TEST_P(Claims, of_two_nodes_that_need_each_others_room_one_gets_its_object) {
     const uint32_t id = 10 + 2 * round;
     put(kHolder, id, 40 * kKiB);
     put(kReader, id + 1, 40 * kKiB);
+    // A pull evicts a cache object at once, so views keep both until the claims have arrived.
+    const std::vector<Asked> views = {ask(kHolder, id), ask(kReader, id + 1)};
+    for (const Asked& view : views) ASSERT_EQ(await(view).completion.outcome, Outcome::kOk);
     const std::vector<Asked> gets = {ask(kHolder, id + 1, 3000), ask(kReader, id, 3000)};
+    cluster.run_ms(50);
+    for (const Asked& view : views) cluster.node(view.node).release(view.id);
     int got = 0;
     for (const Asked& get : gets) got += await(get).completion.outcome == Outcome::kOk ? 1 : 0;
     for (const Asked& get : gets) cluster.node(get.node).release(get.id);
