@@ -2,7 +2,7 @@
 """The promises of docs/lifetimes.md, checked against the calls of real clients.
 
 The methods named exception_N are the only exemptions, and are numbered as on that page. No test
-here wipes a directory's disk, so exception 5 does not apply.
+here deletes a name that it replaces, or wipes a directory's disk, so 2 and 5 do not apply.
 
 A busy machine cuts nodes off too. The planned faults therefore excuse nothing: a node counts as cut
 off only from its last call that the leader answered before it lost a directory, to the next one.
