@@ -86,13 +86,8 @@ class Operations {
     for (uint64_t count = 0; count < kRepeats; count++) erase(put(1, {}), true);
     return kRepeats;
   }
-  uint64_t unknown_delete() {
-    erase(next_id(), false);
-    return 1;
-  }
-  // The row before it has closed all nodes.
   uint64_t unknown_deletes() {
-    for (uint64_t count = 0; count < kRepeats; count++) unknown_delete();
+    for (uint64_t count = 0; count < kRepeats; count++) erase(next_id(), false);
     return kRepeats;
   }
 
@@ -179,7 +174,6 @@ constexpr std::array kScaleRows{
     ScaleRow{"a reader of a shared object", &Operations::shared_reads},
     ScaleRow{"the figures for a scrape", &Operations::health},
     ScaleRow{"a sample of nodes", &Operations::node_sample},
-    ScaleRow{"a flush, when all nodes are open", &Operations::unknown_delete},
     ScaleRow{"a delete of an unknown id", &Operations::unknown_deletes},
     ScaleRow{"a put and its delete", &Operations::known_deletes},
     ScaleRow{"a death, when 1 % die", &Operations::deaths},
