@@ -137,8 +137,9 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
 }
 
 // After a failure the cursor is where it was, so that the call can be repeated. Objects of other
-// users are passed over, and fail the last page.
-Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint64_t& deleted) {
+// users and gaps are passed over, and fail the last page. What a crash has taken needs no delete.
+Status delete_page(Client& client, const char* prefix, bool is_partial, obj_cursor& cursor,
+                   uint64_t& deleted) {
   auto query = query_at(cursor, prefix, kDeletePageObjects);
   if (query) query->with_missing = true;
   const auto page = fetch_page(client, std::move(query), OBJ_CLUSTER);
@@ -154,22 +155,14 @@ Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint6
   const bool has_left = status != OBJ_OK || (cursor.private_[0] & kCursorLeftForeign) != 0;
   move_cursor(cursor, *page);
   if (has_left) cursor.private_[0] |= kCursorLeftForeign;
-  if (!has_left || cursor.done == 0) return OBJ_OK;
-  return fail(OBJ_ENOTOWNER,
-              "objects of other users stay: with access = owner, only their owners or an "
-              "administrator may delete them");
-}
-
-// Without a cursor the caller cannot ask for the gaps, so they fail the call. What a crash has
-// taken needs no delete.
-Status delete_all_pages(Client& client, const char* prefix, uint64_t& deleted) {
-  obj_cursor cursor = {};
-  while (cursor.done == 0) {
-    const Status status = delete_page(client, prefix, cursor, deleted);
-    if (status != OBJ_OK) return status;
+  if (cursor.done == 0) return OBJ_OK;
+  if (has_left) {
+    return fail(OBJ_ENOTOWNER,
+                "objects of other users stay: with access = owner, only their owners or an "
+                "administrator may delete them");
   }
   const uint32_t gaps = obj_list_gaps(&cursor) & ~OBJ_GAP_CRASH;
-  if (gaps == 0) return OBJ_OK;
+  if (gaps == 0 || is_partial) return OBJ_OK;
   return fail(OBJ_EUNAVAILABLE, "objects may stay: %s", obj_gap_text(gaps));
 }
 
@@ -223,8 +216,12 @@ Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
   query->with_missing = with_missing;
   const Status status = add_delimiter(arguments.delimiter, *query);
   if (status != OBJ_OK) return status;
-  const auto page = fetch_page(client, std::move(query), arguments.flags);
+  const auto page = fetch_page(client, std::move(query), arguments.flags & ~OBJ_LIST_PARTIAL);
   if (!page) return page.error();
+  if (page->gaps != 0 && (arguments.flags & OBJ_LIST_PARTIAL) == 0) {
+    return fail(OBJ_EUNAVAILABLE, "objects may be left out: %s; OBJ_LIST_PARTIAL lists the others",
+                obj_gap_text(page->gaps));
+  }
   count = page->objects.size();
   for (size_t i = 0; i < count; i++) fill_entry(page->objects[i], page->now, entries[i]);
   move_cursor(cursor, *page);
@@ -272,18 +269,22 @@ int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, ob
                       uint64_t* deleted) {
   if (any_null(client, prefix, deleted)) return null_argument("obj_delete_prefix");
   *deleted = 0;
-  if ((flags & ~OBJ_ALL_NAMES) != 0) {
-    return fail(OBJ_EINVAL, "obj_delete_prefix: unknown flags 0x%x", flags & ~OBJ_ALL_NAMES);
-  }
-  if (*prefix == '\0' && flags == 0) {
+  if (const uint32_t unknown = flags & ~(OBJ_ALL_NAMES | OBJ_LIST_PARTIAL); unknown != 0)
+    return fail(OBJ_EINVAL, "obj_delete_prefix: unknown flags 0x%x", unknown);
+  if (*prefix == '\0' && (flags & OBJ_ALL_NAMES) == 0) {
     return fail(OBJ_EINVAL, "an empty prefix deletes every named object: it needs OBJ_ALL_NAMES");
   }
   return with(client, [&](Client& session) -> int {
     if (session.is_read_only()) {
       return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
     }
-    if (cursor != nullptr) return delete_page(session, prefix, *cursor, *deleted);
-    return delete_all_pages(session, prefix, *deleted);
+    const bool is_partial = (flags & OBJ_LIST_PARTIAL) != 0;
+    if (cursor != nullptr) return delete_page(session, prefix, is_partial, *cursor, *deleted);
+    obj_cursor own = {};
+    Status status = OBJ_OK;
+    while (status == OBJ_OK && own.done == 0)
+      status = delete_page(session, prefix, is_partial, own, *deleted);
+    return status;
   });
 }
 

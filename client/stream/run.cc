@@ -124,9 +124,9 @@ int Run::find_last_report(uint64_t reader, uint64_t& passed) const {
   obj_cursor cursor{};
   while (cursor.done == 0) {
     size_t count = 0;
-    if (const int status =
-            obj_list_entries(access_.client(), prefix.c_str(), OBJ_CLUSTER | OBJ_LIST_WITH_MISSING,
-                             &cursor, entries.data(), kPage, &count)) {
+    if (const int status = obj_list_entries(access_.client(), prefix.c_str(),
+                                            OBJ_CLUSTER | OBJ_LIST_WITH_MISSING | OBJ_LIST_PARTIAL,
+                                            &cursor, entries.data(), kPage, &count)) {
       return status;
     }
     for (const obj_entry& each : std::span(entries).first(count))

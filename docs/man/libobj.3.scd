@@ -365,9 +365,9 @@ The calls that describe and list objects ask this node, or with OBJ_CLUSTER the 
 ascending name, and then the unnamed ones. With OBJ_LIST_LOST they come in no order. The cost of a page of names does not depend on
 how many other objects there are.
 
-A listing of the cluster has every put that had returned when it began, unless *obj_list_gaps*() says otherwise. Ask that
-after the last page, before you take a name for absent. *obj_delete_prefix*() without a cursor returns OBJ_EUNAVAILABLE
-if objects may have stayed.
+A listing of the cluster has every put that had returned when it began. If a page may lack objects, the call returns
+OBJ_EUNAVAILABLE and the cursor stays, so that you can repeat it. *obj_delete_prefix*() deletes what is known, and then
+returns the same. With OBJ_LIST_PARTIAL both succeed, and *obj_list_gaps*() tells why objects may be left out.
 
 This loop lists one level of names. The item of a common prefix has the size 0.
 

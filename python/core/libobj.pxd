@@ -21,7 +21,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_IF_VERSION
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
-        OBJ_CLUSTER, OBJ_LIST_WITH_MISSING
+        OBJ_CLUSTER, OBJ_LIST_WITH_MISSING, OBJ_LIST_PARTIAL
         OBJ_ALL_NAMES
         OBJ_STATE_PREFIX
         OBJ_GET_IF_EXISTS

@@ -86,8 +86,8 @@ cdef class Pages:
             delimiter = self.delimiter
         cdef Session session = self.client.session()
         with nogil:
-            status = obj_list_items(session.client, prefix, delimiter, flags, &self.cursor, items,
-                                    capacity, &count)
+            status = obj_list_items(session.client, prefix, delimiter, flags | OBJ_LIST_PARTIAL,
+                                    &self.cursor, items, capacity, &count)
         if status != OBJ_OK:
             raise failure(status, None)
         return [entry_fields(&items[index]) for index in range(count)]
@@ -99,8 +99,8 @@ cdef class Pages:
         cdef int status
         cdef Session session = self.client.session()
         with nogil:
-            status = obj_delete_prefix(session.client, prefix, OBJ_ALL_NAMES, &self.cursor,
-                                       &deleted)
+            status = obj_delete_prefix(session.client, prefix, OBJ_ALL_NAMES | OBJ_LIST_PARTIAL,
+                                       &self.cursor, &deleted)
         if status != OBJ_OK:
             raise failure(status, None)
         return deleted

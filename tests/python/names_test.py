@@ -6,6 +6,7 @@ differently stands out.
 """
 import asyncio
 import contextlib
+import ctypes
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -233,6 +234,35 @@ def test_a_list_that_may_lack_objects_fails_unless_it_is_partial(
         assert names(other.store.list("set/", partial=True)) == ["set/left"]
         assert "may be incomplete" in caplog.text
         assert names(other.store.list("set/", cluster=False)) == ["set/left"]
+
+
+def test_c_lists_and_deletes_beside_a_gap_only_with_its_partial_flag() -> None:
+    of_cluster, partial, unavailable, away = 1, 32, -15, 8
+    lib = ctypes.CDLL(objd._core.__file__)  # which finds the symbols of its libobj
+    client, count = ctypes.c_void_p(), ctypes.c_uint64()
+    cursor, entries = (ctypes.create_string_buffer(MIB) for _ in range(2))
+    with support.Cluster(transport=support.TRANSPORT, net_devices="lo",
+                         node_loss_timeout_s=3) as cluster:
+        cluster.reserve_directories()
+        head, gone, other = (cluster.add(ready_by="nodes") for _ in range(3))
+        gone.store.put("set/gone", 1)
+        other.store.put_many({"set/a": 2, "set/b": 3})
+        head.store.delete("nothing")  # returns when the leader has stored its folders
+        support.processes.stop(head.process.pid)
+        gone.kill()
+        head.kill()
+        head.start()
+        other.store.put("after the rebuild", 4)
+        assert lib.obj_open(other.socket.encode(), None, ctypes.byref(client)) == 0
+        for flags, status, listed in (0, unavailable, 0), (partial, 0, 2):
+            assert lib.obj_list_entries(client, b"set/", of_cluster | flags, cursor, entries,
+                                        ctypes.c_size_t(8), ctypes.byref(count)) == status
+            assert count.value == listed
+        assert lib.obj_list_gaps(cursor) & away
+        for prefix, flags, status in (b"set/a", 0, unavailable), (b"set/b", partial, 0):
+            assert lib.obj_delete_prefix(client, prefix, flags, None, ctypes.byref(count)) == status
+            assert count.value == 1
+        lib.obj_close(client)
 
 
 def test_without_a_leader_a_put_waits_unless_it_has_miss_fast() -> None:

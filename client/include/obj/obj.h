@@ -1035,6 +1035,8 @@ struct obj_cursor {
 #define OBJ_LIST_UNDER_REPLICATED 8u
 /* With OBJ_CLUSTER alone: the named objects whose last node is silent too, as missing. */
 #define OBJ_LIST_WITH_MISSING 16u
+/* Listings and obj_delete_prefix(): go on though objects may be left out. See obj_list_gaps(). */
+#define OBJ_LIST_PARTIAL 32u
 
 /*
  * obj_describe() -- the name and options of an object.
@@ -1050,14 +1052,14 @@ int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t fl
  * obj_list_entries() -- one page of the objects in memory and storage, with names and options.
  *
  *   prefix   only objects whose name begins with it; NULL: all, the unnamed ones too
- *   flags    OBJ_CLUSTER, also with one OBJ_LIST_ flag; or 0
+ *   flags    OBJ_CLUSTER, also with the OBJ_LIST_ flags; or 0
  *   cursor   in/out; call again with the same prefix and flags until cursor->done
  *   entries  out: up to `capacity` entries, which is at least 1;  count: out, may be 0 in any page
  *
  * An object that exists all the while is listed; twice only if it has no name and this node spills
  * it meanwhile. Others may or may not be. OBJ_EUNAVAILABLE if the directory does not answer or is
  * still rebuilding after 8 s, or was replaced among the unnamed objects; only then must the listing
- * start again. obj_list_gaps() tells whether a listing may lack objects.
+ * start again. OBJ_EUNAVAILABLE also for a page that may lack objects, unless OBJ_LIST_PARTIAL is set.
  */
 int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t flags,
 		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
@@ -1092,12 +1094,13 @@ int obj_list_items(struct obj_client *client, const char *prefix, const char *de
 /*
  * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with `prefix`.
  *
- *   flags    OBJ_ALL_NAMES, or 0; without it an empty prefix is OBJ_EINVAL
+ *   flags    OBJ_ALL_NAMES, which an empty prefix needs, and OBJ_LIST_PARTIAL; or 0
  *   cursor   NULL: all of them. Else in/out: one page for each call, until cursor->done
  *   deleted  out, also after a failure: how many objects this call deleted
  *
  * It also deletes the objects that are missing or lost. It is not atomic: an object that is put
- * meanwhile may stay. Errors as obj_list_entries() and obj_delete().
+ * meanwhile may stay. Errors as obj_list_entries() and obj_delete(), but a gap fails only the last
+ * page, when all known objects are deleted.
  */
 int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t flags,
 		      struct obj_cursor *cursor, uint64_t *deleted);
@@ -1111,8 +1114,8 @@ int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t fl
 #define OBJ_GAP_CRASH 16u
 #define OBJ_GAP_OLD 32u      /* never set */
 
-/* Why the pages up to this cursor are incomplete: OBJ_GAP_ bits, or 0. It also takes the cursor of
- * obj_delete_prefix(). */
+/* Why the pages up to this cursor, listed with OBJ_LIST_PARTIAL, are incomplete: OBJ_GAP_ bits, or
+ * 0. It also takes the cursor of obj_delete_prefix(). */
 uint32_t obj_list_gaps(const struct obj_cursor *cursor);
 
 /* A sentence with the cause and the mend of the gravest of these gaps. Never NULL; static. */

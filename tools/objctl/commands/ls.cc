@@ -65,7 +65,8 @@ class Lister {
 
  private:
   uint32_t flags() const {
-    return (columns_.is_cluster ? OBJ_CLUSTER : 0) | (columns_.is_lost ? OBJ_LIST_LOST : 0) |
+    return OBJ_LIST_PARTIAL | (columns_.is_cluster ? OBJ_CLUSTER : 0) |
+           (columns_.is_lost ? OBJ_LIST_LOST : 0) |
            (options_.is_under_replicated ? OBJ_LIST_UNDER_REPLICATED : 0);
   }
 
@@ -180,7 +181,9 @@ void add_ls_command(CommandTable& table) {
       ->type_name("");
   ListingColumns& columns = options.columns;
   app.add_flag("--local", options.is_local, "Only the objects and copies on this node");
-  app.add_flag("--cluster")->description("The objects of all nodes, which is the default")->excludes("--local");
+  app.add_flag("--cluster")
+      ->description("The objects of all nodes, which is the default")
+      ->excludes("--local");
   app.add_flag("--partial", options.is_partial,
                "Warn instead of failing if objects may be left out");
   app.add_flag("--lost", columns.is_lost, "The kept objects that have no copy left")

@@ -96,8 +96,8 @@ class PrefixRemoval {
     while (cursor.done == 0) {
       if (Interruption::noted()) return interrupted(what_);
       uint64_t deleted = 0;
-      const int status =
-          obj_delete_prefix(files_.client(), prefix_.c_str(), OBJ_ALL_NAMES, &cursor, &deleted);
+      const int status = obj_delete_prefix(files_.client(), prefix_.c_str(),
+                                           OBJ_ALL_NAMES | OBJ_LIST_PARTIAL, &cursor, &deleted);
       deleted_ += deleted;
       marks_ = std::min(marks_found_, deleted_ - before);
       if (status != OBJ_OK) return library_failure(status, what_);

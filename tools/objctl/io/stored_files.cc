@@ -78,9 +78,9 @@ Outcome<uint32_t> StoredFiles::for_each(const std::string& prefix, const TakeIte
   obj_cursor cursor = {};
   while (cursor.done == 0) {
     size_t count = 0;
-    const int status =
-        obj_list_items(client_, prefix.c_str(), nullptr, OBJ_CLUSTER | OBJ_LIST_WITH_MISSING,
-                       &cursor, items.data(), items.size(), &count);
+    const int status = obj_list_items(client_, prefix.c_str(), nullptr,
+                                      OBJ_CLUSTER | OBJ_LIST_WITH_MISSING | OBJ_LIST_PARTIAL,
+                                      &cursor, items.data(), items.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "list name:" + prefix);
     for (const obj_item& item : std::span(items).first(count)) {
       const std::string_view name = item.entry.name;
