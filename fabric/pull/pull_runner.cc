@@ -372,8 +372,7 @@ inline void PullRunner::seal(RunningPull& sealed, bool is_outdated) {
   WantedObject& object = *sealed.object;
   object.sealing = true;
   using enum Want::Purpose;
-  const bool is_awaited = object.is_wanted_for(kClient) && !object.is_wanted_for(kReplica) &&
-                          !object.is_wanted_for(kSparingReplica);
+  const bool is_awaited = object.is_wanted_for(kClient) && !object.is_wanted_for(kReplica);
   actions_.emplace_back(
       pull_action::Seal{sealed.key, object.id, is_awaited, object.timeline, is_outdated});
 }

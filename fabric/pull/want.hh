@@ -20,7 +20,6 @@ struct Want {
     kClient,
     kPrefetch,  // no reader waits for the object yet
     kReplica,
-    kSparingReplica,  // a replica whose pull may drop no only copy
   };
 
   static constexpr uint64_t kTooLate = UINT64_MAX;
