@@ -104,6 +104,8 @@ void DeleteAgent::send(uint64_t cookie) {
   Mail& mail = open.is_replace() ? replaces_ : mail_;
   if (!open.is_replace()) {
     mail.add(open.request);
+    // Also if the leader refuses it, a put can build on the removal of this node's copy.
+    if (own.put != 0) open.request.is_repeat = true;
   } else {
     mail.add(deletes::ReplaceEnded{open.request, open.replace, open.has_replicas});
   }
@@ -128,8 +130,8 @@ void DeleteAgent::take(const deletes::Answer& answer) {
     case kNotOwner: return finish(answer.cookie, std::unexpected(refusal_for(answer.owner)), "");
     case kOvertaken:
       return finish(answer.cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
-                    "this node lost the leader during the delete, and the id has been put again "
-                    "meanwhile; that put stays, so delete again if it should go too");
+                    "this node lost the leader during the delete, and the id may have been put "
+                    "again meanwhile; such a put stays, so delete again if it should go too");
     case kExpired:
     case kMinority: break;
   }

@@ -22,7 +22,7 @@ struct Asked {
 
 class Turns : public testing::Test {
  protected:
-  Turns() {
+  explicit Turns(size_t directories = 1) : cluster(1, directories, directories > 1) {
     for (uint32_t number = 1; number <= 3; number++) start(number);
     EXPECT_TRUE(cluster.settle());
   }
@@ -345,6 +345,42 @@ TEST_F(Turns, it_waits_only_one_timeout_for_members_without_storage) {
   cluster.kill_node(2);
   cluster.start_directory();
   EXPECT_GE(ms_of([&] { EXPECT_EQ(put(3, {}, 30'000), Outcome::kOk); }), 9'000);
+}
+
+// ---- deletes that are sent again
+// -----------------------------------------------------------------
+
+// Only a leader with standbys refuses deletes when it hears fewer than half of the members.
+class TurnsWithStandbys : public Turns {
+ protected:
+  TurnsWithStandbys() : Turns(3) {}
+};
+
+TEST_F(TurnsWithStandbys, a_refused_delete_spares_the_put_that_has_taken_the_name_it_freed) {
+  for (const uint32_t number : {4U, 5U}) cluster.start_node(number);
+  ASSERT_TRUE(cluster.settle());
+  ASSERT_EQ(put(1), Outcome::kOk);
+  for (const uint32_t number : {3U, 4U, 5U}) cluster.kill_node(number);
+  cluster.run_ms(4'000);
+  const Asked refused = ask(1, op::Delete{id});
+  cluster.run_ms(300);
+  ASSERT_EQ(put(2), Outcome::kOk);
+  ASSERT_EQ(answer(refused), nullptr);
+  start(3);
+  await(refused);
+  EXPECT_EQ(writer_read_on(3), 2);
+}
+
+TEST_F(Turns, a_repeated_delete_is_not_done_while_an_unheard_member_may_keep_a_put) {
+  ASSERT_EQ(put(2), Outcome::kOk);
+  cluster.freeze_directory(true);
+  const Asked repeated = ask(1, op::Delete{id});
+  cluster.run_ms(5);
+  node(2).freeze(true);
+  cluster.start_directory();
+  EXPECT_EQ(outcome(repeated), Outcome::kUnavailable);
+  EXPECT_TRUE(answer(repeated)->detail.contains("delete again")) << answer(repeated)->detail;
+  EXPECT_EQ(outcome(ask(1, op::Delete{id})), Outcome::kOk);
 }
 
 // ---- new decision stores ------------------------------------------------------------------------

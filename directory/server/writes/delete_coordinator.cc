@@ -357,6 +357,13 @@ bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
                              [&](const auto& each) { return each.second.put > called; });
 }
 
+// Such a member keeps a put that is newer than a repeat's call. Clocks differ, so that put may yet
+// have returned before the call.
+bool DeleteCoordinator::has_unseen_writer() const {
+  return std::ranges::any_of(state_.members().unreported(),
+                             [this](NodeId node) { return members_.may_return(node); });
+}
+
 // `later` is a put that the asker has made since its call, or 0.
 void DeleteCoordinator::name_puts(Delete& open, Version later) {
   const deletes::Request& request = open.request;
@@ -499,7 +506,7 @@ bool DeleteCoordinator::end(Delete& open) {
     return false;
   // A member that has reported since the decision may have a put that the repeat has spared.
   if (open.request.is_repeat && open.request.called != 0 && !open.is_bounded())
-    open.is_overtaken = has_later_grant(open.request);
+    open.is_overtaken = has_later_grant(open.request) || has_unseen_writer();
   answer(open, decisions.is_stored(open.change) ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
   return true;
 }

@@ -139,6 +139,7 @@ class DeleteCoordinator : public DirectoryService {
   bool is_known(const Delete& open);
   bool is_blind(const deletes::Request& request);
   bool has_later_grant(const deletes::Request& request);
+  [[nodiscard]] bool has_unseen_writer() const;
   void decide(Delete& open);
   void name_puts(Delete& open, Version later);
   void remove_puts(Delete& open);
