@@ -44,7 +44,7 @@ struct ReplaceResult {
 struct OwnCopy {
   Version put = 0;  // 0: nothing
   bool is_primary = false;
-  bool may_return = false;  // its storage has not confirmed the removal yet
+  bool may_return = false;  // its storage has not confirmed the removal, or it may pull it again
   Access deleter{};         // the client
   uint32_t origin = 0;      // of the put
 

@@ -3,6 +3,7 @@
 
 #include "node/delete/delete_agent.hh"
 #include "node/get/get_service.hh"
+#include "node/get/pull_driver.hh"
 #include "node/put/open_puts.hh"
 #include "node/put/put_service.hh"
 #include "node/serve/replaced_copies.hh"
@@ -111,7 +112,9 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   if (parts_.cluster == nullptr) {
     return secure(tombstone, was_in_memory, parts_.answer_when_done(request));
   }
-  own.may_return = tombstones_.may_return(id);
+  // A get whose pull has just been ended may fetch the same put again.
+  own.may_return =
+      tombstones_.may_return(id) || parts_.cluster->driver.pulls().find_wanted(id) != nullptr;
   own.deleter = access;
   if (!parts_.cluster->deletes.remove(id, tombstone.version, own, parts_.now_ns,
                                       answer_of_leader(request, id, access))) {

@@ -285,6 +285,26 @@ TEST_F(Deletes, reach_a_reader_whose_get_by_ticket_they_interrupt) {
   }
 }
 
+TEST_F(Deletes, reach_what_their_own_node_has_fetched_again_while_they_waited) {
+  start_and_settle({2, 3});
+  const ObjectId id = whole_id(1);
+  ASSERT_TRUE(node(2).put(id, std::vector<std::byte>(32 << 10)));
+  ASSERT_TRUE(cluster.settle());
+  cluster.step_ns = 20'000;
+  const uint32_t get =
+      node(3).ask(op::Get{.id = id, .timeout_ms = 100, .pin_cell = 0, .hints = {.holder = 2}});
+  ASSERT_TRUE(cluster.run_until([&] { return node(3).store.look_up(id).has_value(); }));
+  cluster.freeze_directory(true);
+  const uint32_t waiting = node(3).ask(op::Delete{id});
+  ASSERT_EQ(await(3, get).completion.outcome, Outcome::kOk);
+  node(3).release(0);
+  for (const uint64_t hours : {1U, 2U})  // the holder forgets its readers
+    node(2).objects.deletes.keep_house(cluster.now_ns() + (hours * kHourNs));
+  cluster.freeze_directory(false);
+  ASSERT_EQ(await(3, waiting).completion.outcome, Outcome::kOk);
+  EXPECT_FALSE(node(3).holds(id));
+}
+
 TEST_F(Deletes, make_the_present_nodes_refuse_the_ticket_of_an_absent_holder) {
   start_and_settle({1, 2, 3});
   ASSERT_TRUE(put(2, 1, 11));
