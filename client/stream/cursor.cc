@@ -54,7 +54,8 @@ void Cursor::look_up() {
   }
 }
 
-// A report says all by its name, so a lost one counts too.
+// A report says all by its name, so a lost one counts too. A name that the reader's node had only
+// claimed for a waiting ask is also called lost, but no listing has it.
 int Cursor::await_report(const Deadline& deadline) {
   if (!has_joined()) return await_reader(deadline);
   const int32_t slice_ms = deadline.left_ms(Deadline::kSliceMs);
@@ -64,7 +65,12 @@ int Cursor::await_report(const Deadline& deadline) {
   if (status == OBJ_OK) (void)obj_release(access_.client(), &view);
   if (status == OBJ_ENOTFOUND || status == OBJ_ENOMEM || status == OBJ_EUNAVAILABLE)
     return OBJ_ETIMEOUT;
-  if (status != OBJ_OK && status != OBJ_ELOST) return status;
+  if (status == OBJ_ELOST) {
+    const uint64_t before = passed_;
+    (void)run_.find_last_report(seat_.token, passed_);
+    return passed_ > before ? OBJ_OK : OBJ_ETIMEOUT;
+  }
+  if (status != OBJ_OK) return status;
   passed_++;
   return OBJ_OK;
 }
