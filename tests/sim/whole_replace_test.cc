@@ -776,7 +776,9 @@ class RepeatedDelete : public Replace {
   void repeat_the_delete() {
     ASSERT_EQ(node(1).answer(removal_), nullptr);
     cut_off(1, false);
-    ASSERT_EQ(await(1, removal_), Outcome::kOk) << why;
+    // The leader cannot tell whether node 3 has a put from before the call.
+    ASSERT_EQ(await(1, removal_), Outcome::kUnavailable) << why;
+    ASSERT_TRUE(is_unknown);
   }
 
   uint32_t removal_ = 0;
