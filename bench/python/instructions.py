@@ -159,7 +159,7 @@ def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
              None),
             ("remote object in a single get", caller.get_each, remote(500), 18000),
             ("remote object in a read of 4,000 ranges", caller.read_ranges, remote(4000), 4000),
-            ("local put on a node with `listen`", caller.put_all, puts, None)):
+            ("local put on a node with `listen`", caller.put_all, puts, 8000)):
         count = daemon.count(call, keys)
         verdict = f"{limit:,} | {'yes' if count <= limit else MISSED}" if limit else "- | -"
         yield f"| {label} | {count:,} | {verdict} |"

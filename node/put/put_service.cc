@@ -55,10 +55,12 @@ void PutService::on_granted(RequestId /*request*/, const ObjectId& id) {
 }
 
 void PutService::on_refused(RequestId request, const ObjectId& id) {
-  if (const auto claiming = extract(claiming_, id))
+  if (const auto claiming = extract(claiming_, id)) {
+    const auto object = parts_.store.look(claiming->filled.ref);
     (void)parts_.store.abort(claiming->filled.ref, request.session);
+    if (object && object->placement.attributes.is_cache()) end_cache_puts(request.session);
+  }
   parts_.admission.wake();
-  end_cache_puts(request.session);
 }
 
 // Its client has sealed the object twice, or has aborted it.
@@ -110,10 +112,10 @@ void PutService::seal_in_turn(const FilledPut& filled, const ObjectId& id) {
   parts_.cluster->replication.set_version_apart(object &&
                                                 needs_copies(object->placement.attributes));
   seal(filled, parts_.cluster->put_claims.use_turn(id));
-  end_cache_puts(filled.request.session);
 }
 
-// The reports of a batch of cache objects share one message.
+// The reports of a batch of cache objects share one message. Only they may call this, since it
+// goes through the session's unsealed objects until it finds one.
 void PutService::end_cache_puts(SessionId session) const {
   if (!parts_.store.is_creating_cache(session)) parts_.cluster->directory.end_cache_puts();
 }
@@ -122,6 +124,8 @@ void PutService::seal(const FilledPut& filled, bool is_over_loss) {
   const auto sealed = parts_.store.seal(filled.ref, filled.request.session);
   if (!sealed) return parts_.answer(filled.request, outcome_of(sealed.error()));
   parts_.gets->on_sealed(*sealed);
+  if (sealed->attributes.is_cache() && parts_.cluster != nullptr)
+    end_cache_puts(filled.request.session);
   if (needs_copies(sealed->attributes)) {
     OpenPut& put = puts_.add(filled, *sealed, Stage::kCopying);
     put.is_over_loss = is_over_loss;
