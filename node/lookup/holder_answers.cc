@@ -33,7 +33,8 @@ void HolderAnswers::answer(PeerId peer, const peer_wire::HolderQuery& query) {
   size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
   // The leader may not know what this node has pulled, and may not have called it absent yet.
   const bool has_unknown_pulls =
-      cluster_.directory.connected() && !cluster_.membership.is_admitted();
+      (cluster_.directory.connected() || cluster_.membership.has_never_joined()) &&
+      !cluster_.membership.is_admitted();
   for (const ObjectId& id : query.ids) {
     auto held = cluster_.reporter.find_copy(id);
     if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) {

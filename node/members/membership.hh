@@ -54,6 +54,8 @@ class Membership : private directory::TopicListener {
 
   bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
   bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
+  // No leader has stored it as a member yet, so none can call it absent.
+  bool has_never_joined() const { return record_.store == 0; }
   // The node has applied the removals that it had missed.
   bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
   // The leader's clock shows at least this.

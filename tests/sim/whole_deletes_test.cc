@@ -305,6 +305,24 @@ TEST_F(Deletes, reach_what_their_own_node_has_fetched_again_while_they_waited) {
   EXPECT_FALSE(node(3).holds(id));
 }
 
+// The leader cannot store the new member, so it hangs up on it again and again.
+TEST_F(Deletes, are_not_undone_by_a_ticket_of_a_node_that_has_never_joined) {
+  start_and_settle({1, 2});
+  ASSERT_TRUE(put(2, 1, 11));
+  cluster.run_ms(3000);
+  cluster.decisions().write_failure = "the disk is full";
+  start(3);
+  const auto by_ticket = [&](uint32_t at, uint32_t holder, int32_t timeout_ms) {
+    const op::Get get{
+        .id = whole_id(1), .timeout_ms = timeout_ms, .pin_cell = 0, .hints = {.holder = holder}};
+    return await(at, node(at).ask(get)).completion.outcome;
+  };
+  ASSERT_EQ(by_ticket(3, 2, 5000), Outcome::kOk);
+  ASSERT_TRUE(erase(2, 1));
+  ASSERT_TRUE(node(3).holds(whole_id(1)));
+  for (int tries = 0; tries < 50; tries++) ASSERT_NE(by_ticket(1, 3, 20), Outcome::kOk);
+}
+
 TEST_F(Deletes, make_the_present_nodes_refuse_the_ticket_of_an_absent_holder) {
   start_and_settle({1, 2, 3});
   ASSERT_TRUE(put(2, 1, 11));
