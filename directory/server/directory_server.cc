@@ -559,6 +559,8 @@ bool DirectoryServer::take(Peer& peer, const wire::TopicMessage& message) {
   if (needs_leader(message.topic) && peer.is_node()) {
     if (!is_stepping_) return false;
     if (!state_.is_leading()) return true;
+    // What the leader grants now must outlast a whole loss timeout of the node's silence.
+    state_.hear(peer.id);
   }
   const auto& service = services_.at(static_cast<size_t>(message.topic));
   if (!peer.is_node() || !service || !service->on_message(peer.node, message.body)) {

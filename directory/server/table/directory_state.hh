@@ -202,6 +202,8 @@ class DirectoryState {
   }
   // The directory is settled, and has not heard from the node for loss_timeout_ms, or ever.
   bool is_lost(NodeId id) const;
+  // Renews the lease of the peer's node, as a heartbeat or a report does.
+  void hear(PeerId peer) { (void)reporting_node(peer); }
   // A node reports to all directories and queries one. It reconnects when it stops querying.
   void set_querying(NodeId id);
   bool is_querying(NodeId id) const;
