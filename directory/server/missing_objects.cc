@@ -69,7 +69,17 @@ void MissingObjects::note_unpublished(const ObjectId& id, Version put, NodeId ho
   if (!is_heard(holder) && find(id) == nullptr) record(id, {.version = put}, holder);
 }
 
-// Only a put that was reported has an origin.
+// A lost name is missing again meanwhile. It stays kept, and is lost again if no put comes.
+void MissingObjects::note_unreported(const ObjectId& id, ObjectShape claimed, NodeId writer) {
+  if (const Entry* const earlier = find(id); earlier != nullptr && earlier->attributes.is_kept()) {
+    if (earlier->loss_number == 0) return;
+    claimed.attributes = earlier->attributes;
+    claimed.origin = std::max(earlier->origin, 1U);
+  }
+  record(id, claimed, writer);
+}
+
+// An entry without an origin stands for nothing but the claimed put.
 void MissingObjects::forget_unreported(const ObjectId& id, NodeId writer) {
   const Entry* const entry = find(id);
   if (entry != nullptr && entry->origin == 0 && entry->node == writer) erase(id);

@@ -70,9 +70,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   // That member has a committed put, of which the table shows no copy.
   void note_unpublished(const ObjectId& id, Version put, NodeId holder);
   // That member has lost its connection in a put's turn, and may have made the put.
-  void note_unreported(const ObjectId& id, const ObjectShape& claimed, NodeId writer) {
-    if (find(id) == nullptr) record(id, claimed, writer);
-  }
+  void note_unreported(const ObjectId& id, ObjectShape claimed, NodeId writer);
   // It has not made it.
   void forget_unreported(const ObjectId& id, NodeId writer);
   // A silent node with more objects than there was room for, so that any id may be one of them.
