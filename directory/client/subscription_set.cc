@@ -68,7 +68,7 @@ inline SubscriptionSet::Entry& SubscriptionSet::take_spare() {
 
 inline void SubscriptionSet::release(Entry& entry) {
   index_.erase(entry);
-  entry.counted = false;
+  entry.counted = entry.is_owed = false;
   move(entry, kSpare);
 }
 
@@ -78,10 +78,15 @@ bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
 }
 
 // A broadcast tree names only some copies, and does so also while the directory rebuilds. A
-// snapshot that comes before the question was sent answers an earlier one, and may be old.
+// snapshot that comes before the question was sent answers an earlier one, and may be old. So may
+// one that the directory had put off, and if that denies the object, the node asks once more.
 inline void SubscriptionSet::note_snapshot(Entry& entry, const LocationChange& last) {
   entry.told = true;
-  entry.outdated = false;
+  entry.outdated = entry.is_owed = false;
+  if (std::exchange(entry.may_be_early, false) && entry.located.copies.empty() &&
+      entry.stage == kAsked) {
+    move_before(entry, kJoining, *heads_[kJoining].next);
+  }
   entry.answered |= last.location.copy.use == SourceUse::kAny && entry.stage == kAsked;
 }
 
@@ -159,7 +164,7 @@ void SubscriptionSet::tell_nothing() {
   Entry& behind_asked = *joining.next;
   while (sizes_[kAsked] > 0) move_before(first(kAsked), kJoining, behind_asked);
   for (Entry* entry = joining.next; entry != &joining; entry = entry->next) {
-    entry->in_snapshot = entry->counted = entry->answered = false;
+    entry->in_snapshot = entry->counted = entry->answered = entry->is_owed = false;
     entry->outdated = true;
   }
 }
@@ -171,6 +176,7 @@ const SubscriptionSet::Batch& SubscriptionSet::take_untold(size_t count_max) {
     Entry& entry = first(kJoining);
     batch_.ids.push_back(entry.id);
     if (!std::exchange(entry.counted, true)) told_++;
+    entry.may_be_early = std::exchange(entry.is_owed, true);
     move(entry, kAsked);
   }
   for (; !batch_.subscribe && count_max > 0 && leaving() > 0; count_max--) {

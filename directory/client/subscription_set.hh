@@ -97,6 +97,8 @@ class SubscriptionSet {
     bool counted = false;   // the directory counts it as ours, over this connection
     bool answered = false;  // and has said all that it knows
     bool outdated = false;
+    bool is_owed = false;       // no snapshot has come since the last question was sent
+    bool may_be_early = false;  // so the next one may answer the question before that
   };
 
   // Null: not subscribed.
@@ -110,8 +112,8 @@ class SubscriptionSet {
   void move(Entry& entry, Stage to) { move_before(entry, to, heads_[to]); }
   Entry& take_spare();
   void release(Entry& entry);
-  static void note_snapshot(Entry& entry, const LocationChange& last);
-  static bool apply_snapshot(Entry& entry, const LocationChange& change);
+  void note_snapshot(Entry& entry, const LocationChange& last);
+  bool apply_snapshot(Entry& entry, const LocationChange& change);
   static bool apply_one(Entry& entry, const LocationChange& change);
 
   const size_t told_max_;

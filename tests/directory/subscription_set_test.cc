@@ -46,6 +46,21 @@ TEST(SubscriptionSet, the_late_answer_to_an_earlier_subscription_proves_no_absen
   EXPECT_TRUE(set.is_nowhere(id_of(5)));
 }
 
+TEST(SubscriptionSet, nor_does_one_that_was_put_off_until_the_next_question_was_sent) {
+  Subscribed set;
+  set.remove(id_of(5));
+  set.add(id_of(5));
+  set.take_untold(1);
+  (void)set.apply(nothing(0, 5).change);
+  EXPECT_FALSE(set.is_nowhere(id_of(5)));
+  // It may have been the only snapshot that comes.
+  ASSERT_TRUE(set.has_urgent());
+  set.take_untold(1);
+  EXPECT_TRUE(set.apply(nothing(0, 5).change));
+  EXPECT_TRUE(set.is_nowhere(id_of(5)));
+  EXPECT_FALSE(set.has_untold());
+}
+
 TEST(SubscriptionSet, the_sources_of_a_broadcast_are_not_all_copies) {
   Subscribed set;
   LocationChange source = marked(plus(1), true, true);
