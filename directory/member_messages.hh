@@ -51,8 +51,9 @@ struct Hello {
 // Follows the reports of all that the node holds, and comes again when the flag changes.
 struct Ready {
   bool has_hidden_copies = false;  // storage is away, or it withholds objects
+  bool has_dropped = false;        // objects that nobody confirmed, since its last Ready
 
-  static auto fields(auto& m) { return std::tie(m.has_hidden_copies); }
+  static auto fields(auto& m) { return std::tie(m.has_hidden_copies, m.has_dropped); }
 };
 
 // Answers Flush, behind the node's pending reports, subscriptions and removals from storage.

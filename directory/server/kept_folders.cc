@@ -143,12 +143,17 @@ void KeptFolders::on_epoch() {
 
 void KeptFolders::on_hello(NodeId node, uint64_t life) {
   Holder& holder = holders_[node];
-  Record& record = holder.record;
   holder.life = life;
-  if (!holder.is_unheard() || record.life == holder.life) return;
+  if (holder.record.life != life) on_unwatched_loss(node);
+}
+
+void KeptFolders::on_unwatched_loss(NodeId node) {
+  Holder& holder = holders_[node];
+  Record& record = holder.record;
+  if (!holder.is_unheard()) return;
   record.life = holder.life;
   log::warn("listing_gap", {{"node", node},
-                            {"note", "it has crashed, and no directory knows what it held"},
+                            {"note", "it has lost objects, and no directory knows which"},
                             {"mend", "`objctl doctor` names the folders that may lack files"}});
   for (const std::string& folder : record.held.names) record.crashed.add(folder);
   record.crashed.since = record.held.since;

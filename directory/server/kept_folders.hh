@@ -36,6 +36,8 @@ class KeptFolders : private ObjectObserver {
   void on_epoch();
   // `life` is that of membership::Hello.
   void on_hello(NodeId node, uint64_t life);
+  // The member has lost objects. Unless this leader knows which, its folders become a lasting gap.
+  void on_unwatched_loss(NodeId node);
   // The table has all of the member's copies, so this leader will see their loss.
   void on_listed(NodeId node);
   // The member has left, and has taken no kept object with it.

@@ -375,6 +375,7 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
     entry.are_copies_known = !ready.has_hidden_copies;
     entry.free_held();
   });
+  if (ready.has_dropped) folders_.on_unwatched_loss(from);
   if (!ready.has_hidden_copies) folders_.on_listed(from);
   if (stage != MemberStage::kListing) return;
   links_.at(from).orders = queues_.find(from)->end();

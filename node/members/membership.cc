@@ -147,7 +147,9 @@ bool Membership::has_hidden_copies() const {
 
 void Membership::send_ready() {
   told_hidden_ = has_hidden_copies();
-  const ByteWriter ready = encode_message(membership::ToLeader(membership::Ready{told_hidden_}));
+  const bool has_dropped = std::exchange(told_dropped_, review_.dropped()) != review_.dropped();
+  const ByteWriter ready =
+      encode_message(membership::ToLeader(membership::Ready{told_hidden_, has_dropped}));
   // The leader must not wait for the reports to hear that it lacks some.
   if (told_hidden_ && stage_ == Stage::kAdmitted) {
     directory_.send_to_leader(directory::Topic::kMembers, ready.bytes());

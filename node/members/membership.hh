@@ -174,6 +174,7 @@ class Membership : private directory::TopicListener {
   uint64_t saved_ns_ = 0;
   uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
+  uint64_t told_dropped_ = 0;
   // Since the last Flush: the readers that a FlushWanted has named, and those of later evictions.
   std::set<directory::NodeId> named_readers_;
   std::set<directory::NodeId> repeated_readers_;

@@ -171,7 +171,7 @@ TEST(GoldenMessages, members_to_the_leader) {
   all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true, 6},
              "002e0002000000000000000100180003000000000000000400000000000000050000000000000001"
              "010600000000000000");
-  all.expect(members::Ready{true}, "01010001");
+  all.expect(members::Ready{true, true}, "0102000101");
   all.expect(members::Flushed{1}, "0208000100000000000000");
   all.expect(members::FlushWanted{2, true}, "0305000200000001");
   all.expect(members::Goodbye{true, true}, "0402000101");

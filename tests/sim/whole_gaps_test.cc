@@ -178,6 +178,28 @@ TEST_F(WholeGaps, a_gap_outlasts_the_write_off_of_its_member) {
   EXPECT_EQ(gaps("b/"), 0U);
 }
 
+TEST_F(WholeGaps, and_its_return_if_it_drops_what_nobody_confirms) {
+  FakeTierDisk disk;
+  const auto start_with_disk = [&]() -> WholeNode& {
+    return cluster_.start_node(3, {.disk = &disk, .journal_disk = &journals_.at(3)});
+  };
+  start_with_disk();
+  put(2, "b/1");
+  put(3, "b/2");
+  cluster_.kill_directory();
+  ASSERT_TRUE(cluster_.stop_node(3).empty());
+  cluster_.start_directory(
+      0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .tombstone_retention_s = 1});
+  ASSERT_TRUE(
+      cluster_.run_until([&] { return !cluster_.directory_state().members().former().empty(); }));
+  ReturnReview& review = start_with_disk().objects.membership.review();
+  review.set_policy(UnconfirmedPolicy::kDrop);
+  cluster_.run_ms(3000);
+  ASSERT_EQ(review.dropped(), 1);
+  EXPECT_EQ(gaps("b/"), kGapCrash);
+  cluster_.kill_node(3);
+}
+
 TEST_F(WholeGaps, losses_that_the_leader_cannot_record_are_a_gap) {
   cluster_.start_directory(
       0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .missing_objects_max = 0});
