@@ -80,7 +80,7 @@ struct OpenPut {
 
   bool is_over_loss = false;               // the name had a lost put
   bool is_leaders = false;                 // replacing: the leader commits it, and not this node
-  bool has_lost_leader = false;            // replacing: after it was published
+  bool has_lost_leader = false;            // since other nodes could find it
   directory::deletes::OwnCopy replaced{};  // replacing: what this node had of the id
 };
 

@@ -43,21 +43,32 @@ void PutService::add(const FilledPut& filled) {
   if (claims.has_turn(put.id)) return seal_in_turn(filled, put.id);
   claims.claim({put.id, put.data_bytes, put.metadata_bytes, put.attributes, filled.access},
                {this, filled.request, filled.deadline_ns, filled.terms.misses_fast()});
-  claiming_[put.id] = {filled, put.attributes->scope, put.data_bytes + put.metadata_bytes};
+  take_claiming(put.id);
+  const uint64_t bytes = put.data_bytes + put.metadata_bytes;
+  claiming_[put.id] = {filled, put.attributes->scope, bytes};
+  if (put.attributes->scope != kNoScope) claiming_bytes_[put.attributes->scope] += bytes;
+}
+
+std::optional<FilledPut> PutService::take_claiming(const ObjectId& id) {
+  const std::optional<Claiming> claiming = extract(claiming_, id);
+  if (!claiming) return std::nullopt;
+  if (claiming->scope != kNoScope && (claiming_bytes_[claiming->scope] -= claiming->bytes) == 0)
+    extract(claiming_bytes_, claiming->scope);
+  return claiming->filled;
 }
 
 void PutService::on_granted(RequestId /*request*/, const ObjectId& id) {
   if (parts_.cluster->replication.is_closed()) {
     return fail_claiming(id, {Outcome::kUnavailable, "this node is stopping: use another node"});
   }
-  if (const auto claiming = extract(claiming_, id)) seal_in_turn(claiming->filled, id);
+  if (const auto filled = take_claiming(id)) seal_in_turn(*filled, id);
   parts_.admission.wake();  // the object can be evicted or spilled from now on
 }
 
 void PutService::on_refused(RequestId request, const ObjectId& id) {
-  if (const auto claiming = extract(claiming_, id)) {
-    const auto object = parts_.store.look(claiming->filled.ref);
-    (void)parts_.store.abort(claiming->filled.ref, request.session);
+  if (const auto filled = take_claiming(id)) {
+    const auto object = parts_.store.look(filled->ref);
+    (void)parts_.store.abort(filled->ref, request.session);
     if (object && object->placement.attributes.is_cache()) end_cache_puts(request.session);
   }
   parts_.admission.wake();
@@ -93,10 +104,9 @@ std::optional<ObjectId> PutService::find_claiming(RequestId request) const {
 }
 
 uint64_t PutService::unpublished_bytes(ScopeId scope) const {
-  uint64_t bytes = puts_.unpublished_bytes(scope);
-  for (const auto& [id, claiming] : claiming_)
-    bytes += claiming.scope == scope ? claiming.bytes : 0;
-  return bytes;
+  const auto claiming = claiming_bytes_.find(scope);
+  return puts_.unpublished_bytes(scope) +
+         (claiming != claiming_bytes_.end() ? claiming->second : 0);
 }
 
 void PutService::on_scope_ended(ScopeId scope) {
@@ -198,6 +208,12 @@ bool PutService::fail_hidden(const directory::PutName& hidden) {
 
 void PutService::check(OpenPut& put) {
   if (put.stage == Stage::kCopying) {
+    // The leader may have taken this node for lost, and let another put of the name succeed.
+    if (put.is_deleted && put.has_lost_leader) {
+      return fail(put, {Outcome::kUnavailable,
+                        "this node lost the leader during the put, and another write of the name "
+                        "has removed it before it had its copies: try again"});
+    }
     if (put.is_deleted) return succeed(put);
     if (auto failure = puts_.overdue(put)) fail(put, std::move(*failure));
     return;
@@ -269,7 +285,7 @@ void PutService::take_back(RequestId request, bool is_inline) {
     replacer_.end(*put);
   } else if (const auto id = find_claiming(request)) {
     ref = claiming_.at(*id).filled.ref;
-    claiming_.erase(*id);
+    take_claiming(*id);
     parts_.cluster->put_claims.cancel(*id);
   }
   if (!ref) return;
@@ -280,7 +296,7 @@ void PutService::take_back(RequestId request, bool is_inline) {
 void PutService::end_session(SessionId session) {
   for (const ObjectId& id : find_claiming(
            [session](const Claiming& each) { return each.filled.request.session == session; })) {
-    claiming_.erase(id);
+    take_claiming(id);
     parts_.cluster->put_claims.cancel(id);
   }
   puts_.for_each([&](OpenPut& put) {

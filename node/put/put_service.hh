@@ -70,6 +70,7 @@ class PutService : private Claimant {
   };
 
   void claim(const FilledPut& filled);
+  std::optional<FilledPut> take_claiming(const ObjectId& id);
   // Claimant.
   void on_granted(RequestId request, const ObjectId& id) override;
   void on_refused(RequestId request, const ObjectId& id) override;
@@ -96,6 +97,7 @@ class PutService : private Claimant {
                  [this](OpenPut& put) { put.is_replacing() ? replacer_.check(put) : check(put); }};
   Replacer replacer_{parts_, puts_};
   FlatMap<ObjectId, Claiming, SeededIdHash> claiming_{0, SeededIdHash::random()};
+  FlatMap<ScopeId, uint64_t> claiming_bytes_;
   // Until such a put comes, a seal saves a look at its object.
   bool may_have_pending_ = false;
   bool may_have_staged_ = false;

@@ -205,7 +205,7 @@ void Replacer::on_refused(const directory::commits::Refused& refused) {
 // A put whose commit was sent waits for what the next connection says.
 void Replacer::on_new_connection() {
   puts_.for_each([this](OpenPut& put) {
-    put.has_lost_leader = put.stage == Stage::kRemoving;
+    put.has_lost_leader = !put.is_replacing() || put.stage == Stage::kRemoving;
     if (!put.is_replacing() || put.stage != Stage::kCopying) return;
     if (put.is_leaders) return begin_again(put);
     fail(put, {Outcome::kUnavailable, "this node lost its leader during the replace: try again"});

@@ -138,12 +138,18 @@ TEST_F(WholeLosses, a_get_whose_holder_freezes_during_the_read_fails_at_the_loss
   EXPECT_LE(ms_since(frozen_ns), kLossMs + 500);
 }
 
-TEST_F(WholeLosses, a_get_of_a_lost_object_does_not_wait_for_a_create_that_is_never_sealed) {
+TEST_F(WholeLosses, a_get_of_a_lost_object_waits_for_a_create_only_until_that_is_given_up) {
   constexpr SessionId kWriter = 2;
   put(2, 1, kept());
   cluster.kill_node(2);
-  cluster.node(1).await(cluster.node(1).ask(op::Create{whole_id(1), 100, 0, -1}, kWriter), kWriter);
+  ASSERT_EQ(get(3, 1), Outcome::kLost);
+  const uint32_t create = cluster.node(1).ask(op::Create{whole_id(1), 100, 0, -1}, kWriter);
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.node(1).answer(create, kWriter) != nullptr; }));
   const uint32_t waiting = start_get(1, 1);
+  cluster.run_ms(500);
+  ASSERT_EQ(cluster.node(1).answer(waiting), nullptr);
+  cluster.node(1).service.end_session(kWriter);
   EXPECT_EQ(await(1, waiting).completion.outcome, Outcome::kLost);
 }
 

@@ -241,6 +241,57 @@ TEST_F(Turns, a_put_that_dies_unreported_is_lost_for_every_call_until_it_is_put_
   EXPECT_EQ(writer_read_on(2), 3);
 }
 
+TEST_F(Turns, a_node_is_lost_no_sooner_than_one_timeout_after_its_last_grant) {
+  cluster.run_ms(15'000);
+  // The heartbeat before the claim is then as old as it can be.
+  const auto heard = [&] { return cluster.directory_state().node(1).load.load; };
+  node(1).objects.directory.set_load({.used_bytes = 0, .load = 77});
+  ASSERT_TRUE(cluster.run_until([&] { return heard() == 77; }));
+  cluster.run_ms(150);
+  put_unreported(1);
+  EXPECT_GE(ms_of([&] { EXPECT_EQ(outcome(begin_get(2)), Outcome::kLost); }), 9'990);
+}
+
+// The name's first put is lost with node 1, and node 2 has its turn.
+class TurnsOverALoss : public Turns {
+ protected:
+  void SetUp() override {
+    ASSERT_EQ(put(1), Outcome::kOk);
+    cluster.run_ms(10);
+    start(1);
+    ASSERT_EQ(outcome(begin_get(3)), Outcome::kLost);
+  }
+};
+
+TEST_F(TurnsOverALoss, the_name_is_not_lost_while_its_new_writer_is_only_silent) {
+  put_unreported(2);
+  cluster.run_ms(3'000);
+  const Asked get = begin_get(3);
+  cluster.run_ms(1'000);
+  node(2).freeze(false);
+  EXPECT_EQ(outcome(get), Outcome::kOk);
+}
+
+TEST_F(TurnsOverALoss, it_is_lost_again_if_that_node_has_put_nothing) {
+  create(2);
+  node(2).freeze(true);
+  cluster.run_ms(3'000);
+  node(2).freeze(false);
+  EXPECT_EQ(outcome(begin_get(3)), Outcome::kLost);
+}
+
+TEST_F(Turns, a_put_that_awaits_its_replicas_fails_if_another_has_won_the_name_meanwhile) {
+  const Asked cut_off = begin_put(1, {.replicas = 4}, 0, 60'000);
+  cluster.run_ms(100);
+  node(1).freeze(true);
+  cluster.run_ms(2'000);
+  ASSERT_EQ(put(2, {}, 30'000), Outcome::kOk);
+  cluster.run_ms(10);
+  node(1).freeze(false);
+  EXPECT_EQ(outcome(cut_off), Outcome::kUnavailable);
+  EXPECT_EQ(writer_read_on(1), 2);
+}
+
 TEST_F(Turns, an_unused_turn_is_no_loss_if_its_node_returns_without_a_crash) {
   create(1);
   node(1).freeze(true);
@@ -347,8 +398,7 @@ TEST_F(Turns, it_waits_only_one_timeout_for_members_without_storage) {
   EXPECT_GE(ms_of([&] { EXPECT_EQ(put(3, {}, 30'000), Outcome::kOk); }), 9'000);
 }
 
-// ---- deletes that are sent again
-// -----------------------------------------------------------------
+// ---- deletes that are sent again ----------------------------------------------------------------
 
 // Only a leader with standbys refuses deletes when it hears fewer than half of the members.
 class TurnsWithStandbys : public Turns {
