@@ -323,6 +323,10 @@ class Promises:
         """Whether the get says that the name has no put or another one, without an exception."""
         if get.read is None:
             return get.error in NO_OBJECT and not self.exception_4(put, get)
+        # A put is read while it awaits its replicas, and may have the name by exception 4.
+        other = self.by_number[get.read]
+        if get.begin < other.end and self.exception_4(put, other):
+            return False
         return not any(begin <= put.end and get.begin <= end  # exception 1
                        for begin, end in self.absences[get.node])
 
