@@ -186,6 +186,9 @@ void MissingObjects::check_holders() {
     if (is_overdue && !std::exchange(holder.is_overdue, true)) {
       released_.insert(released_.end(), holder.holding_back.begin(), holder.holding_back.end());
     }
+    // What its TTL or its scope has freed meanwhile must not count as missing.
+    for (; work < kSlice && !holder.lasting.empty() && !is_current(holder.lasting.front()); work++)
+      holder.lasting.pop_front();
     if (!holder.is_silent) end_waits(node, holder, work);
     is_any_silent = is_any_silent || holder.is_silent;
     if (holder.has_unrecorded) unrecorded_holder_ = node;

@@ -107,6 +107,16 @@ TEST_F(WholeGaps, only_a_page_that_omits_a_missing_name_is_incomplete) {
   EXPECT_EQ(with_missing("b/"), (Names{"b/1", "b/2 lost", "b/3"}));
 }
 
+TEST_F(WholeGaps, a_missing_object_that_has_expired_is_no_gap) {
+  ASSERT_TRUE(cluster_.node(3).put(whole_id(1), {}, {.ttl_ms = 2000}));
+  ASSERT_TRUE(cluster_.settle());
+  cluster_.node(3).freeze(true);
+  cluster_.run_ms(1500);
+  EXPECT_EQ(page({.count_max = 99}).gaps, kGapMissing);
+  cluster_.run_ms(700);
+  EXPECT_EQ(page({.count_max = 99}).gaps, 0U);
+}
+
 TEST_F(WholeGaps, a_first_page_tells_that_a_turn_has_not_ended) {
   put(2, "a/1");
   cluster_.node(3).freeze(true);
