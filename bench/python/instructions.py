@@ -106,12 +106,15 @@ class Caller:
 
 
 class CountedDaemon:
-    def __init__(self, folder: pathlib.Path, directory: str) -> None:
+    def __init__(self, folder: pathlib.Path, directory: str | None) -> None:
+        """Without a directory, the node is alone."""
         self.socket = str(folder / "objd.sock")
         self._counts = folder / "counts"
         self._dumps = 0
         settings: dict[str, object] = {**SETTINGS, "config": os.devnull, "socket": self.socket,
                                        "directory": directory, "log_level": "error"}
+        if directory is None:
+            del settings["directory"], settings["listen"]
         self._process = subprocess.Popen(
             ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no",
              f"--callgrind-out-file={self._counts}", "objd",
@@ -137,14 +140,29 @@ class CountedDaemon:
         self._process.wait()
 
 
+def new_keys(count: int) -> list[bytes]:
+    """As many again come first, to warm up."""
+    return [bytes(objd.Id.random()) for _ in range(2 * count)]
+
+
+def row(label: str, count: int, limit: int) -> str:
+    return f"| {label} | {count:,} | {limit:,} | {'yes' if count <= limit else MISSED} |"
+
+
+def row_of_a_lone_put() -> str:
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(
+            CountedDaemon(pathlib.Path(folder), None)) as daemon:
+        caller = Caller(daemon.socket)
+        daemon.control("--instr=on")
+        return row("put on a node that is alone", daemon.count(caller.put_all, new_keys(4000)),
+                   2500)
+
+
 def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
-    def remote(count: int, has_options: bool = False) -> list[bytes]:
-        keys = [bytes(objd.Id.random()) for _ in range(2 * count)]
+    def remote(count: int) -> list[bytes]:
+        keys = new_keys(count)
         for key in keys:
-            if has_options:
-                source.put(objd.Id(key), memoryview(content(key)))
-            else:
-                producer.put(key)
+            producer.put(key)
         time.sleep(SETTLE_SECONDS)
         return keys
 
@@ -152,17 +170,12 @@ def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
     caller = Caller(daemon.socket)
     caller.get_each(remote(1))  # connects the nodes
     daemon.control("--instr=on")
-    puts = [bytes(objd.Id.random()) for _ in range(8000)]
     for label, call, keys, limit in (
             ("remote object in a multi-get of 4,000", caller.get_many, remote(4000), 6000),
-            ("the same for a kept object, as Python puts it", caller.get_many, remote(4000, True),
-             None),
             ("remote object in a single get", caller.get_each, remote(500), 18000),
             ("remote object in a read of 4,000 ranges", caller.read_ranges, remote(4000), 4000),
-            ("local put on a node with `listen`", caller.put_all, puts, 8000)):
-        count = daemon.count(call, keys)
-        verdict = f"{limit:,} | {'yes' if count <= limit else MISSED}" if limit else "- | -"
-        yield f"| {label} | {count:,} | {verdict} |"
+            ("put on a node with `listen`", caller.put_all, new_keys(4000), 8000)):
+        yield row(label, daemon.count(call, keys), limit)
 
 
 @contextlib.contextmanager
@@ -191,7 +204,7 @@ def main() -> None:
             objd.start("256M", directory=directory, direct_reads="off", **SETTINGS))
         daemon = stack.enter_context(contextlib.closing(CountedDaemon(folder, directory)))
         print("| operation | instructions | limit | met |\n|---|---|---|---|")
-        table = "\n".join(rows(source, daemon))
+        table = "\n".join([*rows(source, daemon), row_of_a_lone_put()])
         print(table)
         require(MISSED not in table, "a count exceeds its limit")
 

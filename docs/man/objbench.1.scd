@@ -303,7 +303,7 @@ pool, so they show what a user without root gets.
 
 *local_put_1k_listening*
 	Put of 1 KiB on a node that has *listen* and runs the directory: us, the median of the means of 1,000 puts in a
-	row. Baseline: the same on a node alone.
+	row. Baseline: a round trip of active messages, which its claim takes.
 
 *local_put_1k_64_in_flight*
 	Puts of 1 KiB a second by one client, 64 in flight.

@@ -197,7 +197,7 @@ class Measuring(unittest.TestCase):
 
     def test_figures_are_judged_by_a_baseline_of_the_same_run(self):
         targets = {"local_get_hit_1m": "ratio <= 1.5", "local_put_64m": "ratio >= 0.9",
-                   "local_put_64m_first": "ratio >= 0.8", "local_put_1k_listening": "ratio <= 2",
+                   "local_put_64m_first": "ratio >= 0.8", "local_put_1k_listening": "ratio <= 1.5",
                    "ucx_tcp_pull_64m": "ratio >= 1", "ucx_tcp_get_4k_cached": "ratio <= 1.3",
                    "ucx_tcp_get_4k_cold": "ratio <= 1.6", "spill_cpu": "ratio <= 2.5",
                    "delete_only_copy": "ratio <= 1.2"}

@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "base/clock.hh"
+#include "tools/objbench/baselines/perftest.hh"
 #include "tools/objbench/baselines/round_trips.hh"
 #include "tools/objbench/figures/figure_registry.hh"
 #include "tools/objbench/harness/client.hh"
@@ -86,11 +87,8 @@ Outcome<Measurement> sustained_put_us_with_listen(const Surroundings& surroundin
 
 Outcome<Measurement> measure_put_1k_listening(const Surroundings& surroundings) {
   const LocalStageOptions room = room_for(kAwakePuts + kWarmUpPuts);
-  OBJ_TRY(const Measurement alone, on_local_stage(surroundings, room, [](const LocalStage& stage) {
-            return sustained_put_us(stage.client);
-          }));
   OBJ_TRY(Measurement listening, sustained_put_us_with_listen(surroundings, room));
-  listening.yardstick = alone.value;
+  OBJ_TRY(listening.yardstick, message_round_trip_us("tcp"));
   return listening;
 }
 
