@@ -97,6 +97,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   replicas_ = &replicas;
+  state_.holdings().set_open_puts(
+      std::bind_front(&replication::Reconciler::writer_of, &replicas.reconciler()));
   auto& staging = add_service<CommitService>(
       Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_});
   deletes_->set_hooks(

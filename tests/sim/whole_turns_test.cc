@@ -342,6 +342,33 @@ TEST_F(Turns, a_put_of_a_lost_name_has_the_lost_put_removed) {
   EXPECT_EQ(node(1).parts().puts.withheld_count(), 0);
 }
 
+TEST_F(Turns, also_if_only_an_earlier_leader_has_watched_the_loss) {
+  ASSERT_EQ(put(1, {.is_durable = true}), Outcome::kOk);
+  cluster.run_ms(10);
+  cluster.kill_node(1);
+  ASSERT_EQ(outcome(begin_get(3)), Outcome::kLost);
+  cluster.run_ms(500);
+  cluster.start_directory();
+  ASSERT_EQ(put(2, {.ttl_ms = 500}, 30'000), Outcome::kOk);
+  cluster.run_ms(2'000);
+  start(1);
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(outcome(begin_get(1)), Outcome::kNotFound);
+}
+
+TEST_F(Turns, a_lost_put_that_returns_outlasts_one_that_still_awaits_its_replicas) {
+  ASSERT_EQ(put(1, {.is_durable = true}), Outcome::kOk);
+  cluster.run_ms(10);
+  cluster.kill_node(1);
+  ASSERT_EQ(outcome(begin_get(3)), Outcome::kLost);
+  const Asked doomed = begin_put(2, {.replicas = 4}, 0, 5'000);
+  cluster.run_ms(100);
+  start(1);
+  EXPECT_EQ(outcome(doomed), Outcome::kExists);
+  cluster.run_ms(5'000);
+  for (uint32_t reader = 1; reader <= 3; reader++) EXPECT_EQ(writer_read_on(reader), 1);
+}
+
 // The second leader has never heard of node 1's put.
 class TurnsBesideAnUnknownLostPut : public Turns {
  protected:

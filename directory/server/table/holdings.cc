@@ -229,6 +229,11 @@ bool Holdings::must_give_way(const Holder& holder, const CopyReport& report, Obj
         replaces(other, put.version)) {
       return;
     }
+    // A put that awaits its replicas may yet fail, which would leave neither. So it fails now.
+    if (writer_of_open_put_ && report.copy.role == CopyRole::kPrimary && put.attributes.is_kept()) {
+      if (const NodeId writer = writer_of_open_put_(report.id, other.origin))
+        return on_give_way_(writer, {report.id, other.version});
+    }
     const bool is_in_use = prefers_present_ && entry.is_kept() && other.attributes.is_kept() &&
                            members_.is_present(tenures_.node(entry.tenure).node);
     is_taken = is_taken || is_in_use || outranks(other, put);

@@ -156,7 +156,11 @@ class Holdings {
   void set_on_give_way(std::function<void(NodeId holder, const PutName&)> tell) {
     on_give_way_ = std::move(tell);
   }
-  // Does that for each copy of a put that a newer one hides.
+  // `find` returns the node whose call still awaits the replicas of that put, or kNoNode.
+  void set_open_puts(std::function<NodeId(const ObjectId&, uint32_t origin)> find) {
+    writer_of_open_put_ = std::move(find);
+  }
+  // Makes each copy of a put give way that a newer one hides.
   void make_hidden_give_way(const ObjectId& id);
   // A put that a present member has keeps its name, also against a newer one. True at first.
   void set_prefers_present(bool prefers) { prefers_present_ = prefers; }
@@ -326,8 +330,9 @@ class Holdings {
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   MissingPuts* missing_ = nullptr;
-  std::function<void(const ObjectId&)> on_rivals_;           // may be empty
-  std::function<void(NodeId, const PutName&)> on_give_way_;  // the same
+  std::function<void(const ObjectId&)> on_rivals_;                       // may be empty
+  std::function<void(NodeId, const PutName&)> on_give_way_;              // the same
+  std::function<NodeId(const ObjectId&, uint32_t)> writer_of_open_put_;  // the same
 
   Rebuild rebuild_ = Rebuild::kAnyId;
   bool is_leading_ = true;

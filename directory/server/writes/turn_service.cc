@@ -94,7 +94,12 @@ Verdict TurnService::decide(NodeId claimant, const turns::Claim& claim) {
   if (missing->loss_number == 0 || claim.is_expected)
     return {.kind = kAwaiting, .node = missing->node};
   const UserId owner = missing->attributes->owner;
-  return {.kind = claim.access.may_change(owner) ? kGrantedOverLoss : kNotOwner, .owner = owner};
+  if (!claim.access.may_change(owner)) return {.kind = kNotOwner, .owner = owner};
+  // Stands looks for the lost put in its holder's list, which this leader may lack.
+  Members& members = state_.members();
+  if (members.is_absent(missing->node) && !members.find(missing->node)->held.contains(id))
+    members.note_held(missing->node, id, {missing->version, owner, missing->origin});
+  return {.kind = kGrantedOverLoss};
 }
 
 // Nothing: no other node has a copy. One of the claimant is gone, and its withdrawal on its way.
