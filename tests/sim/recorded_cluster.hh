@@ -641,6 +641,9 @@ class RecordedCluster {
         Holders& holders = holders_of(record.payload, record.copy.version);
         holders.nodes |= node;
         holders.stored |= node;
+        // Only a replace is stored before its seal, and no look may have met the put in memory.
+        history.calls.at(RecordedCalls::put_of(record.payload)).is_published |=
+            !record.copy.attributes.is_replacing();
       }
       if (!cluster.has(each.first)) continue;
       visit_memory(cluster.node(each.first),
