@@ -939,7 +939,7 @@ TEST_F(Replace, a_put_supersedes_what_lost_nodes_have_read_from_each_other) {
   expect_everywhere(2);
 }
 
-TEST_F(Replace, a_put_supersedes_either_lost_holder_that_returns_meanwhile) {
+TEST_F(Replace, an_open_put_loses_to_either_lost_holder_that_returns_meanwhile) {
   for (const uint32_t returning : {3U, 4U}) {
     Site site;
     site.start_and_settle({3, 4});
@@ -955,11 +955,10 @@ TEST_F(Replace, a_put_supersedes_either_lost_holder_that_returns_meanwhile) {
     ASSERT_TRUE(site.cluster.run_until([&] { return site.node(1).holds(whole_id(1)); }));
     site.cut_off(returning, false);
     site.cluster.run_ms(3'000);
-    ASSERT_EQ(site.node(1).answer(tag), nullptr);
     site.node(1).disk_completions_max = SIZE_MAX;
-    ASSERT_EQ(site.await(1, tag), Outcome::kOk) << site.why;
+    ASSERT_EQ(site.await(1, tag), Outcome::kExists) << site.why;
     site.cluster.run_ms(1'000);
-    EXPECT_EQ(site.read(returning), 2U) << "node " << returning;
+    for (const uint32_t at : {1U, 2U, returning}) EXPECT_EQ(site.read(at), 1U) << "node " << at;
   }
 }
 
