@@ -52,8 +52,11 @@ void PutService::add(const FilledPut& filled) {
 std::optional<FilledPut> PutService::take_claiming(const ObjectId& id) {
   const std::optional<Claiming> claiming = extract(claiming_, id);
   if (!claiming) return std::nullopt;
-  if (claiming->scope != kNoScope && (claiming_bytes_[claiming->scope] -= claiming->bytes) == 0)
-    extract(claiming_bytes_, claiming->scope);
+  if (claiming->scope != kNoScope) {
+    uint64_t& bytes = claiming_bytes_[claiming->scope];
+    bytes -= claiming->bytes;
+    if (bytes == 0) extract(claiming_bytes_, claiming->scope);
+  }
   return claiming->filled;
 }
 
