@@ -57,7 +57,8 @@ TEST(SilentDiallers, are_hung_up_on_and_others_are_not) {
   ASSERT_GE(silent.size(), 2u);
   EXPECT_TRUE(
       run_until({&server, &client}, [&] { return std::ranges::any_of(silent, has_ended); }));
-  EXPECT_GE(monotonic_ns() - connected_ns, 200'000'000u) << "they had no time to speak";
+  // They get 200 ms, and the kernel counts their wait in its queue in ticks of up to 10 ms.
+  EXPECT_GE(monotonic_ns() - connected_ns, 190'000'000u) << "they had no time to speak";
   EXPECT_TRUE(
       run_until({&server, &client}, [&] { return std::ranges::all_of(silent, has_ended); }));
   EXPECT_FALSE(run_until({&server, &client}, [&] { return !client.handler.down.empty(); }, 500));
