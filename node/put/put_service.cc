@@ -113,10 +113,16 @@ uint64_t PutService::unpublished_bytes(ScopeId scope) const {
 }
 
 void PutService::on_scope_ended(ScopeId scope) {
+  const PutFailure ended{Outcome::kNotFound, "its scope has ended during the put"};
   for (const ObjectId& id :
        find_claiming([scope](const Claiming& each) { return each.scope == scope; })) {
-    fail_claiming(id, {Outcome::kNotFound, "its scope has ended during the put"});
+    fail_claiming(id, ended);
   }
+  // Such a replace would get a version above the end's, which would therefore not free it.
+  puts_.for_each([&](OpenPut& put) {
+    if (put.stage < Stage::kCopying && put.object.attributes->scope == scope)
+      replacer_.on_copied(put, ended);
+  });
 }
 
 void PutService::seal_in_turn(const FilledPut& filled, const ObjectId& id) {

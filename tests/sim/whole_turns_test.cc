@@ -228,6 +228,20 @@ TEST_F(Turns, a_delete_on_its_node_comes_before_a_put_that_waits_for_its_turn) {
   EXPECT_EQ(writer_read_on(3), 1);
 }
 
+TEST_F(Turns, a_put_or_replace_fails_if_its_scope_ends_while_it_waits) {
+  put_unreported(2);
+  for (const bool is_replacing : {false, true}) {
+    ASSERT_EQ(outcome(ask(1, op::OpenScope{"job"})), Outcome::kOk);
+    const Asked waiting =
+        begin_put(1, {.scope = scope_id_of("job"), .is_replacing = is_replacing}, 0, 30'000);
+    cluster.run_ms(10);
+    ASSERT_EQ(answer(waiting), nullptr);
+    ASSERT_EQ(outcome(ask(1, op::EndScope{scope_id_of("job")})), Outcome::kOk);
+    EXPECT_EQ(outcome(waiting), Outcome::kNotFound);
+    EXPECT_EQ(node(1).store.ledger().unsealed.objects, 0);
+  }
+}
+
 // ---- failures -----------------------------------------------------------------------------------
 
 TEST_F(Turns, a_put_that_dies_unreported_is_lost_for_every_call_until_it_is_put_again) {
