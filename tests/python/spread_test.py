@@ -326,11 +326,14 @@ def test_reads_that_wait_do_not_poll_the_directory(four, keys):
             time.sleep(0.5)  # a shorter wait would only hide polls
             four.write(holder, [name])
             assert waiting.result() == four.values[name]
-        return meter.per(len(reads)).messages
+        with_reads = meter.per(len(reads)).messages
+        for _, holder in zip(reads, four.holders):
+            four.write(holder, [f"unawaited/{next(numbers)}"])
+        return with_reads - meter.per(len(reads)).messages
     first = messages_of_a_read()
     if counts_are_checked():
         # A new node sends bursts of other messages. Polls would show in every round.
-        assert first <= 6 or any(messages_of_a_read() <= 6 for _ in range(3))
+        assert first <= 3.5 or any(messages_of_a_read() <= 3.5 for _ in range(3))
 
 
 @pytest.fixture(scope="module")
