@@ -163,6 +163,7 @@ TEST_F(WholeNames, a_name_stays_while_any_node_has_a_copy) {
   }
   ASSERT_TRUE(cluster_.settle());
   cluster_.node(1).store.remove(object_id_from_name("shared"));
+  cluster_.run_ms(1000);
   const ListPage shared = page({.is_cluster = true, .prefix = "s"});
   ASSERT_EQ(shared.objects.size(), 1u);
   EXPECT_EQ(shared.objects[0].copies, 2u);

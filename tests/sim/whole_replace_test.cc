@@ -931,12 +931,13 @@ TEST_F(Replace, a_put_supersedes_what_lost_nodes_have_read_from_each_other) {
   for (const uint32_t at : {3U, 4U}) cut_off(at, true);
   cluster.run_ms(15'000);
   ASSERT_EQ(read(4, 3), 1U) << why;
-  ASSERT_EQ(put(1, 2, {}), Outcome::kOk) << why;
+  // It has expired when the reader returns, so that copy gives way to nothing.
+  ASSERT_EQ(put(1, 2, {.ttl_ms = 2500}), Outcome::kOk) << why;
   cut_off(3, false);
   cluster.run_ms(3000);
   cut_off(4, false);
   ASSERT_TRUE(cluster.settle());
-  expect_everywhere(2);
+  expect_everywhere(0);
 }
 
 TEST_F(Replace, an_open_put_loses_to_either_lost_holder_that_returns_meanwhile) {

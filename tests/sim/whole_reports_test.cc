@@ -182,6 +182,7 @@ TEST_F(CacheReports, of_a_batch_of_puts_share_one_message_that_leaves_with_its_l
 TEST_F(CacheReports, of_a_put_wait_for_an_unsealed_one_only_so_long) {
   watch(kReader, 0);
   create(1);
+  cluster_.run_ms(30);  // its turn is given back
   seal(create(0));
   EXPECT_LE(ns_until_seen(kReader, 0, 1), kCacheDelay.most_ns + kTravelNs);
 }
@@ -189,8 +190,8 @@ TEST_F(CacheReports, of_a_put_wait_for_an_unsealed_one_only_so_long) {
 TEST_F(CacheReports, of_an_eviction_share_the_message_of_the_put_that_it_made_room_for) {
   seal(create(0, 3 << 20));
   cluster_.run_ms(5);
+  const uint64_t before = said(kWriter) + 1;  // with the claim
   const ObjectRef next = create(1, 3 << 20);
-  const uint64_t before = said(kWriter);
   ASSERT_FALSE(cluster_.node(kWriter).holds(whole_id(0)));
   cluster_.run_ms(5);
   seal(next);

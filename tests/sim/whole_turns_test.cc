@@ -228,6 +228,15 @@ TEST_F(Turns, a_delete_on_its_node_comes_before_a_put_that_waits_for_its_turn) {
   EXPECT_EQ(writer_read_on(3), 1);
 }
 
+TEST_F(Turns, a_delete_spares_the_put_that_follows_it_in_an_early_turn) {
+  node(1).parts().cluster->put_claims.expect(id);
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).parts().cluster->put_claims.has_turn(id); }));
+  const Asked erase = ask(1, op::Delete{id});
+  EXPECT_EQ(put(1), Outcome::kOk);
+  EXPECT_EQ(outcome(erase), Outcome::kOk);
+  EXPECT_EQ(writer_read_on(2), 1);
+}
+
 TEST_F(Turns, a_put_or_replace_fails_if_its_scope_ends_while_it_waits) {
   put_unreported(2);
   for (const bool is_replacing : {false, true}) {
