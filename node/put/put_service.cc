@@ -118,11 +118,7 @@ void PutService::on_scope_ended(ScopeId scope) {
        find_claiming([scope](const Claiming& each) { return each.scope == scope; })) {
     fail_claiming(id, ended);
   }
-  // Such a replace would get a version above the end's, which would therefore not free it.
-  puts_.for_each([&](OpenPut& put) {
-    if (put.stage < Stage::kCopying && put.object.attributes->scope == scope)
-      replacer_.on_copied(put, ended);
-  });
+  replacer_.abort_waiting(scope, ended);
 }
 
 void PutService::seal_in_turn(const FilledPut& filled, const ObjectId& id) {

@@ -218,6 +218,13 @@ void Replacer::abort_uncommitted() {
   });
 }
 
+// The end of a scope frees only older versions, and these replaces have yet to take theirs.
+void Replacer::abort_waiting(ScopeId scope, const PutFailure& failure) {
+  puts_.for_each([&](OpenPut& put) {
+    if (put.stage < Stage::kCopying && put.object.attributes->scope == scope) fail(put, failure);
+  });
+}
+
 void Replacer::begin_again(OpenPut& put) {
   parts_.staged.take_back(put.name());
   put.awaits_replicas = put.awaits_storage = false;

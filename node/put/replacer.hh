@@ -30,6 +30,8 @@ class Replacer {
   void on_new_connection();
   // The node stops.
   void abort_uncommitted();
+  // Fails the scope's replaces that wait in line or for their claim.
+  void abort_waiting(ScopeId scope, const PutFailure& failure);
   // StagedPuts calls these three. `replaced` is what this node had of the id.
   void on_stored(const PutName& name, const Result<void>& result, const std::string& why);
   void on_published(const Placement& object, const directory::deletes::OwnCopy& replaced);
