@@ -163,10 +163,13 @@ TEST_F(WholeNames, a_name_stays_while_any_node_has_a_copy) {
   }
   ASSERT_TRUE(cluster_.settle());
   cluster_.node(1).store.remove(object_id_from_name("shared"));
-  cluster_.run_ms(1000);
-  const ListPage shared = page({.is_cluster = true, .prefix = "s"});
-  ASSERT_EQ(shared.objects.size(), 1u);
-  EXPECT_EQ(shared.objects[0].copies, 2u);
+  // The directory drops a name only after the step in which it has heard of a removal.
+  for (const uint64_t pause_ms : {0U, 1000U}) {
+    cluster_.run_ms(pause_ms);
+    const ListPage shared = page({.is_cluster = true, .prefix = "s"});
+    ASSERT_EQ(shared.objects.size(), 1u);
+    EXPECT_EQ(shared.objects[0].copies, 2u);
+  }
   cluster_.kill_node(2);
   cluster_.run_ms(3000);
   EXPECT_EQ(list({.is_cluster = true}), Names{"shared"});

@@ -923,20 +923,32 @@ TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_su
   expect_everywhere(3);
 }
 
-TEST_F(Replace, a_put_supersedes_what_lost_nodes_have_read_from_each_other) {
-  options[4].warm_connections = 4;
-  start_and_settle({1, 2, 3, 4});
-  ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
-  cluster.run_ms(2000);
-  for (const uint32_t at : {3U, 4U}) cut_off(at, true);
-  cluster.run_ms(15'000);
-  ASSERT_EQ(read(4, 3), 1U) << why;
-  // It has expired when the reader returns, so that copy gives way to nothing.
-  ASSERT_EQ(put(1, 2, {.ttl_ms = 2500}), Outcome::kOk) << why;
-  cut_off(3, false);
-  cluster.run_ms(3000);
-  cut_off(4, false);
-  ASSERT_TRUE(cluster.settle());
+// Node 4 reads node 3's put while both are lost. They return after node 1 has put the name.
+class LostReaders : public Replace {
+ protected:
+  void put_in_their_absence(const Attributes& attributes) {
+    options[4].warm_connections = 4;
+    start_and_settle({1, 2, 3, 4});
+    ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
+    cluster.run_ms(2000);
+    for (const uint32_t at : {3U, 4U}) cut_off(at, true);
+    cluster.run_ms(15'000);
+    ASSERT_EQ(read(4, 3), 1U) << why;
+    ASSERT_EQ(put(1, 2, attributes), Outcome::kOk) << why;
+    cut_off(3, false);
+    cluster.run_ms(3000);
+    cut_off(4, false);
+    ASSERT_TRUE(cluster.settle());
+  }
+};
+
+TEST_F(LostReaders, a_put_supersedes_what_lost_nodes_have_read_from_each_other) {
+  put_in_their_absence({});
+  expect_everywhere(2);
+}
+
+TEST_F(LostReaders, also_if_it_has_expired_when_the_reader_returns) {
+  put_in_their_absence({.ttl_ms = 2500});
   expect_everywhere(0);
 }
 
