@@ -56,8 +56,10 @@ struct GetHints {
   uint32_t holder = 0;       // the node that a ticket names; 0: none
   bool if_exists = false;    // the get fails when no node has the object, and waits for no put
   bool is_expected = false;  // OBJ_GET_EXPECTED
+  uint64_t scope = 0;        // the id of the scope that an expected put will join; 0: unknown
 
   bool any() const { return holder != 0 || if_exists; }
+  friend bool operator==(const GetHints&, const GetHints&) = default;
 };
 
 }  // namespace obj

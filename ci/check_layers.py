@@ -29,7 +29,6 @@ FLOORS = {
 UPWARD = {
     "base/local_puts.hh": ["put/staged_puts.hh", "storage/storage.hh"],
     "base/local_tombstones.hh": ["storage/storage.hh"],
-    "base/location_reporter.hh": ["delete/delete_agent.hh"],
     "base/node_parts.cc": ["put/scoped_puts.hh", "replicas/replication.hh", "scope/lifetimes.hh"],
     "base/node_parts.hh": ["storage/storage.hh"],
     "members/membership.cc": ["delete/object_deleter.hh"],

@@ -71,17 +71,6 @@ struct Request {
   }
 };
 
-// A node that may have read the put by ticket. It precedes the Applied or follows the Request that
-// concerns the put.
-struct Reader {
-  PutName put{};
-  NodeId node = kNoNode;
-  uint32_t origin = 0;  // of the put
-
-  bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
-  static auto fields(auto& m) { return std::tie(m.put, m.node, m.origin); }
-};
-
 // The node has carried out so many further orders.
 struct Applied {
   uint32_t count = 0;
@@ -119,7 +108,7 @@ struct RequestRun {
   static auto fields(auto& m) { return std::tie(m.first, m.ids, m.puts, m.origins); }
 };
 
-using ToLeader = std::variant<Request, Reader, Applied, ReplaceEnded, RequestRun>;
+using ToLeader = std::variant<Request, Applied, ReplaceEnded, RequestRun>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 

@@ -120,6 +120,8 @@ struct CopyReport {
   ObjectShape shape;
   Copy copy;
   NodeId writer = kNoNode;  // of a record on shared storage; else kNoNode
+  // The copy came by a hint or a ticket, so the leader takes it only if it shows that put.
+  bool is_unconfirmed = false;
 
   friend bool operator==(const CopyReport&, const CopyReport&) = default;
 };

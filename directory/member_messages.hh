@@ -7,6 +7,8 @@
 //         <----------------------- Welcome, Absence..., the removals that it owes, Proceed
 //   its inventory, Ready -------->
 //         <----------------------- Admitted
+//   Renew -----------------------> once a second
+//         <----------------------- Renewed
 #pragma once
 
 #include <cstddef>
@@ -16,6 +18,7 @@
 #include <vector>
 
 #include "directory/epoch.hh"
+#include "directory/lease_time.hh"
 #include "directory/location.hh"
 #include "directory/tombstone.hh"
 
@@ -63,13 +66,16 @@ struct Flushed {
   static auto fields(auto& m) { return std::tie(m.round); }
 };
 
-// The node has given up a copy that others read by ticket, or whose record may return after a
-// crash. A delete would not involve it.
+// The node has given up a record that may return after a crash. A delete would not involve it.
 struct FlushWanted {
-  NodeId reader = kNoNode;
-  bool is_repeat = false;  // the next round asks the reader once more, and no delete waits for that
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
 
-  static auto fields(auto& m) { return std::tie(m.reader, m.is_repeat); }
+// The node asks for a lease.
+struct Renew {
+  LeaseTime sent{};
+
+  static auto fields(auto& m) { return std::tie(m.sent); }
 };
 
 struct Goodbye {
@@ -125,7 +131,7 @@ struct Inherited {
 };
 
 using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Goodbye, Forget, Confirm,
-                              Inherited, Restarting>;
+                              Inherited, Restarting, Renew>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -136,7 +142,7 @@ struct Welcome {
   static auto fields(auto& m) { return std::tie(m.clock); }
 };
 
-// An absent member may hold deleted objects, so no node reads from it.
+// A member that is not present may hold deleted objects, so no node reads from it.
 struct Absence {
   NodeId node = kNoNode;
   bool is_absent = false;
@@ -153,6 +159,15 @@ struct Proceed {
 
 struct Admitted {
   static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+// No write skips this node, or one that it reads from, for so long after `sent`.
+struct Renewed {
+  LeaseTime sent{};
+  uint32_t lease_ms = 0;
+
+  bool is_valid() const { return lease_ms >= 100; }
+  static auto fields(auto& m) { return std::tie(m.sent, m.lease_ms); }
 };
 
 struct Flush {
@@ -201,7 +216,7 @@ struct Stored {
 };
 
 using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Left, Forgotten, Confirmed,
-                            More, Owed, Restarting, Stored>;
+                            More, Owed, Restarting, Stored, Renewed>;
 
 }  // namespace membership
 }  // namespace obj::directory

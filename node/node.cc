@@ -390,6 +390,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
   buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {
     adopt_guests(cluster_->objects().replication.host(), core_.store(), *inheritance);
+    adopt_lease(core_.parts(), *inheritance);
   }
   hear_of_deletes(inheritance);
   return {};
@@ -423,8 +424,9 @@ void Node::hear_of_deletes(const Inheritance* inheritance) {
       const bool is_late = !membership.is_welcome() && monotonic_ns() >= until_ns;
       return is_away || is_late || (has_joined && !review.is_starting());
     }
-    if (has_records) return directory.caught_up() && !review.is_starting();
-    return membership.is_welcome() || is_away || monotonic_ns() >= greeted_ns;
+    const bool is_done =
+        core_.parts().own_lease.has_begun() || is_away || monotonic_ns() >= greeted_ns;
+    return is_done && (!has_records || (directory.caught_up() && !review.is_starting()));
   });
   if (!review.is_waiting()) return;
   log::warn(
@@ -497,6 +499,7 @@ void Node::reconfigure(const NodeConfig& config) {
   if (!cluster_) return;
   cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
   cluster_->objects().membership.review().set_policy(config.cluster.unconfirmed);
+  cluster_->objects().membership.allow_stale_reads(config.cluster.allows_stale_reads);
 }
 
 bool Node::run(const std::function<bool()>& may_drain) {
@@ -600,9 +603,12 @@ std::string Node::settle() {
   while (!stop_bell_.is_stopped()) {
     const bool is_leaderless = cluster_ && !cluster_->objects().directory.has_leader();
     const uint64_t until_ns = began_ns + (is_leaderless ? kLeaderlessNs : kStopPatienceNs);
+    const bool is_late = monotonic_ns() >= until_ns;
+    // objrun brings a new leader only by this restart.
+    if (is_late && is_leaderless) cluster_->objects().deletes.give_up_all();
     const std::string why = handover().why_busy();
     if (why.empty()) return {};
-    if (monotonic_ns() >= until_ns) return why + ": try again when that has ended";
+    if (is_late) return why + ": try again when that has ended";
     step_before(monotonic_ns() + kRestartLookNs);
   }
   return "it is being stopped";
@@ -647,6 +653,7 @@ void Node::close_for_handover(ManifestFile& out) {
   turn_cluster_until([&] { return *is_synced; });
   core_.store().mover().advance();  // while those who follow a move are there
   if (cluster_) save_guests(cluster_->objects().replication.host(), core_.store(), out);
+  if (cluster_) save_lease(core_.parts(), out);
   buffers_.set_cards(nullptr);
   cluster_.reset();
   // Any connection of this host could otherwise get one of the ports during the pause.

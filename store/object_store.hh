@@ -158,6 +158,8 @@ class ObjectStore {
   std::optional<Placement> withdrawn(ObjectRef ref) const;
   // All sealed and withheld objects, with one look at who reads them.
   void remove_all();
+  // For a node that stops: no other node begins a read of its objects from now on.
+  void close_to_readers() { inventory_.table().close_to_readers(); }
 
   // ---- pins and holds ---------------------------------------------------------------------------
   // Keeps a sealed object from eviction on behalf of a named owner. Idempotent per owner.

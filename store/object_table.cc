@@ -266,6 +266,13 @@ void ObjectTable::end_move() {
   move(slot, state(slot), state(slot), std::memory_order_release);
 }
 
+void ObjectTable::close_to_readers() {
+  is_closed_to_readers_ = true;
+  for (uint32_t slot = 0; slot < first_unused(); slot++) {
+    slots_[slot].is_unlinked.store(1, std::memory_order_release);
+  }
+}
+
 void ObjectTable::unlink(uint32_t slot) {
   std::atomic<uint32_t>* link = &heads_[bucket_of(slot)];
   while (true) {
@@ -314,7 +321,8 @@ void ObjectTable::check_invariants() const {
   for (uint32_t slot = 0; slot < first_unused_; slot++) {
     OBJ_CHECK(control_state(control(slot)) != SlotState::kMoving || moving_slot_ == slot);
     free_count += state(slot) == SlotState::kFree;
-    OBJ_CHECK(is_indexed[slot] == (slots_[slot].is_unlinked.load(kOwn) == 0));
+    OBJ_CHECK(is_closed_to_readers_ ||
+              is_indexed[slot] == (slots_[slot].is_unlinked.load(kOwn) == 0));
   }
   OBJ_CHECK(free_count == free_.size());
   for (const uint32_t slot : free_) OBJ_CHECK(state(slot) == SlotState::kFree);

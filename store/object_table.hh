@@ -81,6 +81,8 @@ class ObjectTable {
 
   // From now on readers find that the daemon is gone, as when it dies.
   void retire() { lifeline_.reset(); }
+  // Makes every slot look unlinked to other nodes, which do not see the lifeline.
+  void close_to_readers();
 
   // A handover (docs/internals/restart.md). From the first call on, clients wait for the successor.
   // After the second no reader can pin or verify any slot, and nothing more may be called.
@@ -267,6 +269,7 @@ class ObjectTable {
   std::optional<uint32_t> moving_slot_;
 
   Lifeline::Hold lifeline_;
+  bool is_closed_to_readers_ = false;
 };
 
 }  // namespace obj

@@ -64,7 +64,8 @@ class Daemon final : IoDriver {
                .answers = client_,
                .timers = timers_,
                .workers = *workers_,
-               .clock = {kWallClockNs, kStartNs}}),
+               .clock = {kWallClockNs, kStartNs},
+               .machine = {[] { return kWallClockNs; }, ""}}),
         objects_(core_.parts(), to_directory_, to_nodes_, options_of(self), kStartNs) {
     const auto open = [this](uint8_t, std::span<std::byte>, verbs::AdapterEvents& events) {
       return verbs::OpenedAdapter(std::make_unique<InstantAdapter>(memory_, events));

@@ -33,13 +33,13 @@ Status collect(Client& client, Waiter& waiter, const std::vector<obj_request*>& 
 
 // `more`: other ids of the same call follow.
 Status prefetch_some(Client& client, std::span<const obj_id> ids, uint64_t deadline_ns,
-                     uint32_t holder, bool more) {
+                     GetHints hints, bool more) {
   const uint64_t gives_up_ns = give_up_ns(client, monotonic_ns());
   std::vector<Order> orders(ids.size(), Order{Order::Kind::kPrefetch});
   for (size_t i = 0; i < ids.size(); i++) {
     orders[i].id = id_of(ids[i]);
     orders[i].deadline_ns = deadline_ns;
-    orders[i].hints.holder = holder;
+    orders[i].hints = hints;
     orders[i].more = more || i + 1 < ids.size();
   }
   Waiter waiter;
@@ -52,14 +52,14 @@ Status prefetch_some(Client& client, std::span<const obj_id> ids, uint64_t deadl
 }  // namespace
 
 // Bit by bit, since each operation takes memory, and an epoch may have millions of ids.
-Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms, uint32_t holder) {
+Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms, GetHints hints) {
   constexpr size_t kAtOnce = 4096;
   const uint64_t deadline_ns = deadline_of_call(timeout_ms);
   Status failure = OBJ_OK;
   while (!ids.empty()) {
     const auto some = ids.first(std::min(ids.size(), kAtOnce));
     ids = ids.subspan(some.size());
-    const Status status = prefetch_some(client, some, deadline_ns, holder, !ids.empty());
+    const Status status = prefetch_some(client, some, deadline_ns, hints, !ids.empty());
     if (status != OBJ_OK) failure = status;
     if (status == OBJ_ETIMEOUT || status == OBJ_EDISCONNECTED) break;
   }

@@ -13,9 +13,10 @@
 
 namespace obj::client {
 
-// With a `holder`, it waits at that node as a get with OBJ_GET_EXPECTED does.
+// Only streams name a holder, whose names are never used twice. The prefetch then waits at that
+// node as a get with OBJ_GET_EXPECTED does.
 [[nodiscard]] Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                              uint32_t holder = 0);
+                              GetHints hints = {});
 
 [[nodiscard]] Status push(Client& client, const ObjectId& id, uint32_t node);
 [[nodiscard]] Status forget_node(Client& client, uint32_t node);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/calls/get_calls.hh"
 
+#include <cstdlib>
+
 #include "client/calls/answers.hh"
 #include "client/calls/blocking_run.hh"
 #include "client/calls/fallback_calls.hh"
@@ -43,6 +45,11 @@ Status fill_view(Client& client, uint32_t cell, const session::Completion& answe
   client.reader().fill_pinned(view, cell, answer.slot, answer.generation, answer.offset,
                               answer.data_bytes, answer.metadata_bytes);
   return OBJ_OK;
+}
+
+ScopeId scope_of_job() {
+  const char* const name = std::getenv("OBJD_SCOPE");
+  return name != nullptr && *name != '\0' ? scope_id_of(name) : kNoScope;
 }
 
 GetHints under_floor(const Client& client, const ObjectId& id, GetHints hints) {

@@ -7,6 +7,7 @@
 
 #include <obj/obj.h>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
 #include "client/api/client.hh"
 #include "client/last_error.hh"
@@ -47,8 +48,12 @@ OrStatus<uint32_t> reserve_cell(Client& client);
 [[nodiscard]] Status report_no_cell(const Client& client);
 [[nodiscard]] Status report_bad_ticket();
 [[nodiscard]] Status check_get_flags(uint32_t flags);
+// The one that $OBJD_SCOPE names.
+ScopeId scope_of_job();
 inline GetHints hints_from(uint32_t flags, uint32_t holder) {
-  return {holder, (flags & OBJ_GET_IF_EXISTS) != 0, (flags & OBJ_GET_EXPECTED) != 0};
+  const bool is_expected = (flags & OBJ_GET_EXPECTED) != 0;
+  return {holder, (flags & OBJ_GET_IF_EXISTS) != 0, is_expected,
+          is_expected ? scope_of_job() : kNoScope};
 }
 
 // The view of a get that is Done and succeeded.

@@ -40,11 +40,11 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   std::ranges::fill(found, obj_presence{OBJ_ENOMEM, OBJ_PLACE_UNKNOWN, 0, 0});
   misses_.reserve(ids.size());
   ids_.reserve(ids.size());
-  const bool is_served = client.table().is_served();
+  const bool may_be_read = client.table().may_be_read();
   // From the end, because what is noted first leaves first.
   for (size_t i = ids.size(); i-- > 0;) {
     const auto seen = client.table().find_sealed(id_of(ids[i]));
-    if (seen && is_served && versions.empty()) {
+    if (seen && may_be_read && versions.empty()) {
       found[i] = {OBJ_OK, OBJ_PLACE_LOCAL_MEMORY, seen->data_bytes, seen->metadata_bytes};
       if (is_use_) client.reader().touches().note_refresh(seen->slot);
     } else {

@@ -27,7 +27,7 @@ bool has_no_copy(RangeVerdict verdict) {
 
 bool is_cut_short(RangeVerdict verdict) {
   return verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory ||
-         verdict == RangeVerdict::kBusy;
+         verdict == RangeVerdict::kBusy || verdict == RangeVerdict::kNoLease;
 }
 
 int status_of(RangeVerdict verdict, bool is_final) {

@@ -84,6 +84,9 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kAbsent: return "it was not found in the time given";
     case kNotReady: return "it is not sealed yet, or no live node can read it";
     case kNoDirectory: return "the directory did not say in time where it is";
+    case kNoLease:
+      return "this node has no lease, so it may have missed a delete or replace: see `objctl "
+             "doctor`";
     case kMoved: return "it is not where the directory reports it, on " + holder;
     case kUnreachable:
     case kStalled: return "its holder, " + holder + ", does not answer";

@@ -68,10 +68,10 @@ class DirectConnections {
   DirectConnections(const DirectConnections&) = delete;
   DirectConnections& operator=(const DirectConnections&) = delete;
 
-  // kOff also if objd is gone.
+  // kOff also if objd is gone, or has no lease.
   [[nodiscard]] DirectMode mode() const {
-    return table_.is_served() ? table_.header().direct_mode.load(std::memory_order_acquire)
-                              : DirectMode::kOff;
+    return table_.may_be_read() ? table_.header().direct_mode.load(std::memory_order_acquire)
+                                : DirectMode::kOff;
   }
   [[nodiscard]] bool empty() const { return count_.load(std::memory_order_relaxed) == 0; }
 

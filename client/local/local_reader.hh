@@ -44,15 +44,15 @@ class LocalReader {
   enum class Attempt : uint8_t { kViewed, kAskDaemon, kNoCell };
 
   // kViewed: `view` is pinned and filled in. kAskDaemon: not found here, or just leaving; or there
-  // is no daemon any more, which asking will tell.
+  // is no daemon or no lease any more, which asking will tell.
   // kNoCell: it is there, but all pin cells are in use.
   // Without `is_noted`, the caller notes the use, in the order that suits its batch.
   template <bool is_noted = true>
   Attempt try_view(const ObjectId& id, obj_view& view) {
+    if (!table_.may_be_read()) [[unlikely]]
+      return Attempt::kAskDaemon;
     // In a large table the head is in no cache. What does not need it is done while it comes.
     const uint32_t head = table_.head_of(id);
-    if (!table_.is_served()) [[unlikely]]
-      return Attempt::kAskDaemon;
     const auto cell = pins_.take();
     if (!cell) [[unlikely]]
       return sees(id) ? Attempt::kNoCell : Attempt::kAskDaemon;
@@ -91,7 +91,7 @@ class LocalReader {
 
   // Whether a sealed object of that id is in the table; false may be wrong.
   bool sees(const ObjectId& id) const {
-    return table_.is_served() && table_.find_sealed(id).has_value();
+    return table_.may_be_read() && table_.find_sealed(id).has_value();
   }
 
   // The view of an object that the daemon pinned in `cell`.

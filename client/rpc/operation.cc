@@ -180,7 +180,7 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.if_exists = order_.hints.if_exists ? 1 : 0;
       request.get.is_expected = order_.hints.is_expected ? 1 : 0;
       if (order_.version != nullptr) request.flags = session::kNewer;
-      request.get.after = order_.after;
+      request.get.after = order_.version != nullptr ? order_.after : order_.hints.scope;
       break;
     case RequestOp::kLookup:
       request.lookup = {remaining_ms(order_.deadline_ns, now_ns),

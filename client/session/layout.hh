@@ -167,7 +167,7 @@ struct Request {
     uint32_t member;       // 36: kGet of a call: the object's place among those that were added
     uint32_t holder;       // 40: kGet, kCallAdd, kPrefetch: the node that a ticket names, or 0
     uint32_t if_exists;    // 44: kGet, kCallAdd: 1: do not wait for a put
-    uint64_t after;        // 48: with kNewer
+    uint64_t after;        // 48: with kNewer; else GetHints::scope
     uint32_t is_expected;  // 56: kGet, kCallAdd: 1: OBJ_GET_EXPECTED
   };
   struct Lookup {

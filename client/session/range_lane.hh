@@ -56,6 +56,7 @@ enum class RangeVerdict : uint32_t {
   kBadBuffer = 16,   // its registered buffer is unknown, too small or has shrunk
   kReplaced = 17,    // the bytes are those of a replaced put, which only `origin` names
   kBusy = 18,        // this node or its holder has no room for another connection
+  kNoLease = 19,     // this node may have missed a delete or a replace
 };
 
 constexpr bool names_put(RangeVerdict verdict) {

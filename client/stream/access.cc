@@ -130,9 +130,9 @@ std::optional<uint64_t> Access::size_here(const obj_id& id) const {
   return size_bytes;
 }
 
-void Access::prefetch(std::span<const obj_id> ids, uint32_t node, int32_t timeout_ms) const {
+void Access::prefetch(std::span<const obj_id> ids, GetHints hints, int32_t timeout_ms) const {
   (void)with(client_, [&](Client& session) {
-    return session.node() == 0 ? OBJ_OK : client::prefetch(session, ids, timeout_ms, node);
+    return session.node() == 0 ? OBJ_OK : client::prefetch(session, ids, timeout_ms, hints);
   });
 }
 
@@ -159,7 +159,7 @@ int Access::find_member(const std::string& scope, int32_t timeout_ms) const {
   if (life != kHasMember) return fail(OBJ_ETIMEOUT, "the leader does not answer: allow more time");
   // The removal of that copy shows the scope's end at once.
   const obj_id id = id_named(scope);
-  if (!is_here(id)) prefetch({&id, 1}, 0, Deadline::kSliceMs);
+  if (!is_here(id)) prefetch({&id, 1}, {}, Deadline::kSliceMs);
   return OBJ_OK;
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/object_id.hh"
 #include "client/last_error.hh"
 
 namespace obj::client::stream {
@@ -109,7 +110,7 @@ class Access {
   [[nodiscard]] std::optional<uint64_t> size_here(const obj_id& id) const;
   [[nodiscard]] bool is_here(const obj_id& id) const { return size_here(id).has_value(); }
   // With a `node`, the asks wait there. A failure only costs time.
-  void prefetch(std::span<const obj_id> ids, uint32_t node, int32_t timeout_ms) const;
+  void prefetch(std::span<const obj_id> ids, GetHints hints, int32_t timeout_ms) const;
   // The position of the last one that exists, from 1, or 0. It waits for one slice at most.
   [[nodiscard]] size_t count_to_last(std::span<const obj_id> ids) const;
 

@@ -39,8 +39,8 @@ void Cursor::take_in() {
   const auto name_of = [this](uint64_t step) { return run_.report(seat_.token, step); };
   while (access_.is_here(id_named(name_of(passed_ + 1)))) passed_++;
   const bool is_small = Plan{options_.ranks, options_.depth, options_.readers}.is_small();
-  if (!reports_.cover(access_, is_small ? seat_.node : 0, passed_ + 1, Window::kAheadMax, name_of))
-    look_up();
+  const GetHints hints = run_.expected_at(is_small ? seat_.node : 0);
+  if (!reports_.cover(access_, hints, passed_ + 1, Window::kAheadMax, name_of)) look_up();
 }
 
 void Cursor::look_up() {

@@ -138,7 +138,7 @@ void Pieces::follow(uint32_t rank, uint64_t first) {
   const uint64_t steps = std::min({step_ - streak.first + 1, Window::kAheadMax, steps_that_fit_});
   if (step_ + steps <= first) return;
   const uint32_t node = plan_.is_small() && !nodes_.empty() ? nodes_[rank] : 0;
-  streak.window.cover(access_, node, first, step_ + steps - first,
+  streak.window.cover(access_, run_.expected_at(node), first, step_ + steps - first,
                       [&](uint64_t step) { return run_.piece(step, rank); });
 }
 

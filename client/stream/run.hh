@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "client/stream/access.hh"
 
 namespace obj::client::stream {
@@ -97,6 +98,10 @@ class Run {
 
   [[nodiscard]] uint64_t token() const { return head_.run; }
   [[nodiscard]] std::string scope() const { return prefix_ + "pieces"; }
+  // For a piece or a report that this node will put, if it is not 0.
+  [[nodiscard]] GetHints expected_at(uint32_t node) const {
+    return {.holder = node, .scope = node != 0 ? scope_id_of(scope()) : kNoScope};
+  }
   [[nodiscard]] std::string plan() const { return prefix_ + "plan"; }
   // Each of these two names a scope, and also the one object in it.
   [[nodiscard]] std::string writers() const { return prefix_ + "writers"; }

@@ -18,10 +18,10 @@ class Window {
   static constexpr uint64_t kAheadMax = 16;
 
   // Covers `count` numbers from `first` on, and is renewed by halves, which share a message. With a
-  // `node`, the asks wait there. False: it has begun anew, as it does every few seconds. Objects
+  // holder, the asks wait there. False: it has begun anew, as it does every few seconds. Objects
   // may then exist that are not here, since other prefetches can hold these up.
   template <class NameOf>
-  bool cover(const Access& access, uint32_t node, uint64_t first, uint64_t count, NameOf name_of) {
+  bool cover(const Access& access, GetHints hints, uint64_t first, uint64_t count, NameOf name_of) {
     const uint64_t now_ns = monotonic_ns();
     const bool was_open = now_ns < renew_at_ns_;
     if (!was_open) {
@@ -32,7 +32,7 @@ class Window {
     if (end_ - first > count / 2) return was_open;
     std::vector<obj_id> ids;
     while (end_ < first + count) ids.push_back(id_named(name_of(end_++)));
-    access.prefetch(ids, node, kWantedNs / 1'000'000);
+    access.prefetch(ids, hints, kWantedNs / 1'000'000);
     return was_open;
   }
 
@@ -49,7 +49,7 @@ class Expected {
   [[nodiscard]] bool has_come(const Access& access, const std::string& name) {
     const obj_id id = id_named(name);
     if (access.is_here(id)) return true;
-    const bool was_open = window_.cover(access, 0, 0, 1, [&](uint64_t) { return name; });
+    const bool was_open = window_.cover(access, {}, 0, 1, [&](uint64_t) { return name; });
     return !was_open && access.count_to_last({&id, 1}) > 0;
   }
 

@@ -66,22 +66,22 @@ void DirectoryClient::review() {
 }
 
 uint64_t DirectoryClient::next_review_ns() {
-  if (!news_.empty() || (batches_.can_send() && connected())) return 0;
+  if (!news_.empty() || (batches_.can_send() && can_locate())) return 0;
   uint64_t next = UINT64_MAX;
   for (const auto& replica : replicas_) {
     next = std::min(next, may_report(*replica) ? replica->next_step_ns(may_take_stock(*replica))
                                                : replica->link().next_step_ns());
   }
-  const auto consider = [&](auto& questions) {
+  const auto consider = [&](auto& questions, bool has_directory) {
     if (questions.is_empty()) return;
-    const bool can_send = connected() && questions.batches_in_flight() < kQuestionBatchesMax;
+    const bool can_send = has_directory && questions.batches_in_flight() < kQuestionBatchesMax;
     if (can_send && questions.has_unsent(now_ns_)) next = 0;
     if (can_send) next = std::min(next, questions.next_unsent_ns());
     next = std::min(next, questions.next_deadline_ns());
   };
-  consider(lookups_);
-  consider(node_queries_);
-  consider(node_lists_);
+  consider(lookups_, can_locate());
+  consider(node_queries_, connected());
+  consider(node_lists_, connected());
   return next;
 }
 
@@ -172,9 +172,16 @@ void DirectoryClient::pick_replica() {
   }
   asked_ = best;
   holds_reports_ = has_leader() && listeners_.at(static_cast<size_t>(Topic::kMembers)) != nullptr;
-  subscriptions_.tell_all_again();
+  if (can_locate()) subscriptions_.tell_all_again();
   tell_listeners(&TopicListener::on_directory_queried, *asked_);
   if (replicas_.size() > 1) log::info("directory_asked", {{"address", asked_->link().address()}});
+}
+
+// A standby forgets this node's subscriptions only with its connection.
+void DirectoryClient::set_locates_by_standby(bool locates) {
+  if (std::exchange(options_.locates_by_standby, locates) == locates) return;
+  if (connected() && !has_leader()) asked_->link().begin_anew();
+  wake();
 }
 
 // What was in flight may or may not have arrived; all of it can be said twice.
@@ -291,6 +298,14 @@ void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const
   } else {
     has_new_put_ = true;
   }
+}
+
+void DirectoryClient::report_unconfirmed(const ObjectId& id, const ObjectShape& shape,
+                                         const Copy& copy) {
+  CopyReport report = held(id, shape, copy);
+  report.is_unconfirmed = true;
+  put_report(report);
+  add_get(report_timer_, shape);
 }
 
 inline void DirectoryClient::add_get(SendTimer& timer, const ObjectShape& shape) {
@@ -528,14 +543,16 @@ void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&&
 }
 
 void DirectoryClient::send_questions() {
-  while (batches_.can_send() && connected()) {
+  while (batches_.can_send() && can_locate()) {
     const auto ids = batches_.take_next(++last_cookie_);
     asked_->link().send(
         wire::encode_records<ObjectId>(writer_, wire::Type::kBriefLookup, last_cookie_, ids));
   }
-  send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
-    return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
-  });
+  if (can_locate()) {
+    send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
+      return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
+    });
+  }
   send_each(node_queries_, wire::kNodesMax, [&](const std::vector<NodeId>& nodes) {
     return wire::encode_records<NodeId>(writer_, wire::Type::kNodeQuery, last_cookie_, nodes);
   });
@@ -545,8 +562,8 @@ void DirectoryClient::send_questions() {
 }
 
 void DirectoryClient::expire() {
-  const std::unexpected why(connected() ? Error{ErrorCode::kTimeout, 0, "directory: answer"}
-                                        : Error{ErrorCode::kDisconnected, 0, "directory"});
+  const std::unexpected why(can_locate() ? Error{ErrorCode::kTimeout, 0, "directory: answer"}
+                                         : Error{ErrorCode::kDisconnected, 0, "directory"});
   const auto collect =
       [&]<class Key, class Hash, class Done>(PendingAnswers<Key, Hash, Done>& questions) {
         if (questions.is_empty()) return;

@@ -45,6 +45,7 @@ struct DirectoryClientOptions {
   NodeInfo node;                          // this node; another incarnation after each start
   size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
   size_t questions_max = 1u << 20;        // lookups and node queries, each
+  bool locates_by_standby = true;         // else lookups and subscriptions wait for a leader
 };
 
 // A directory, for people.
@@ -143,7 +144,9 @@ class DirectoryClient : public MessageHandler {
                 bool is_cache_eviction = false);
   // The report of a cache object's put waits for this call, or for kCacheDelay.
   void end_cache_puts() { has_new_put_ = true; }
-  // The same for a record on shared storage; `writer`: this node, or a dead one for which it
+  // The leader answers it with on_hidden(), or else with on_acknowledged().
+  void report_unconfirmed(const ObjectId& id, const ObjectShape& shape, const Copy& copy);
+  // As report(), for a record on shared storage; `writer`: this node, or a dead one for which it
   // speaks.
   void report_stored(const ObjectId& id, const ObjectShape& shape, const Copy& record,
                      NodeId writer);
@@ -200,8 +203,10 @@ class DirectoryClient : public MessageHandler {
     return !deleting_.empty() && deleting_.contains(id);
   }
 
-  // An absent member may hold deleted objects, so it is no source. The leader says who is absent.
+  // A member that is not present may hold deleted objects, so it is no source. The leader says
+  // which these are.
   bool is_absent(NodeId node) const { return !absent_.empty() && absent_.contains(node); }
+  const std::set<NodeId>& absent() const { return absent_; }
   void set_absent(NodeId node, bool is_absent);
   void forget_absences();
 
@@ -261,6 +266,9 @@ class DirectoryClient : public MessageHandler {
   // None of them has an inventory under way, or much else to be told: there may be more.
   bool may_report_much() const;
   bool connected() const { return asked_ != nullptr && asked_->link().ready(); }
+  // It is connected to a directory that answers lookups and subscriptions.
+  bool can_locate() const { return options_.locates_by_standby ? connected() : has_leader(); }
+  void set_locates_by_standby(bool locates);
   // Why it is not connected, as far as is known.
   const std::optional<Error>& trouble() const;
   std::vector<ReplicaStatus> replicas() const;

@@ -330,12 +330,13 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
     return true;
   }
   state_.observe(wire::clock_of(bytes));
-  is_asked_ |= !std::holds_alternative<wire::Report>(*message) &&
-               !std::holds_alternative<wire::Heartbeat>(*message);
-  const bool is_done = std::visit([&](const auto& each) { return take(peer, each); }, *message);
+  // An idle node sends heartbeats, and renews its lease.
+  const auto* const topic = std::get_if<wire::TopicMessage>(&*message);
   const bool is_idle = std::holds_alternative<wire::Heartbeat>(*message) ||
-                       std::holds_alternative<wire::NodeList>(*message);
-  if (is_done && !is_idle) requests_++;
+                       (topic != nullptr && topic->topic == Topic::kMembers);
+  is_asked_ |= !is_idle && !std::holds_alternative<wire::Report>(*message);
+  const bool is_done = std::visit([&](const auto& each) { return take(peer, each); }, *message);
+  if (is_done && !is_idle && !std::holds_alternative<wire::NodeList>(*message)) requests_++;
   return is_done;
 }
 

@@ -34,8 +34,13 @@ void MemberService::on_epoch() {
   state_.set_knows_members(state_.decisions().epoch().has_value());
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
   clock_round_ = clock_lead_ns_ = 0;
-  for (const MemberRecord& record :
-       state_.decisions().load<MemberRecord>(DecisionTable::kMembers)) {
+  const auto records = state_.decisions().load<MemberRecord>(DecisionTable::kMembers);
+  earlier_leases_end_ns_ = 0;
+  for (const MemberRecord& record : records) {
+    earlier_leases_end_ns_ =
+        std::max(earlier_leases_end_ns_, state_.now_ns() + to_ns(record.lease_ms));
+  }
+  for (const MemberRecord& record : records) {
     if (record.former_since != 0) {
       members_.add_former(record);
       continue;
@@ -43,6 +48,8 @@ void MemberService::on_epoch() {
     members_.change(record.node, [&](Members::Entry& entry) {
       entry.record = record;
       entry.absent_since_ns = state_.now_ns();
+      entry.is_refused = true;
+      if (record.lease_ms != 0) entry.silent_until_ns = earlier_leases_end_ns_;
     });
     if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
@@ -63,12 +70,7 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
     if (is_new || entry.record != before) {
       stored = state_.decisions().put(DecisionTable::kMembers, decision_key(node), entry.record);
     }
-    if (entry.record.is_absent == before.is_absent) return;
-    tell_all(membership::Absence{node, entry.record.is_absent});
-    if (!entry.record.is_absent) return;
-    rounds_.include_all();
-    needed_round_ = rounds_.want();
-    absence_change_ = stored;
+    if (entry.record.is_absent && !before.is_absent) absence_change_ = stored;
   });
   const Members::Entry& entry = *members_.find(node);
   const MemberRecord& record = entry.record;
@@ -78,12 +80,69 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
   return stored;
 }
 
+// ---- leases -------------------------------------------------------------------------------------
+
+// The notice precedes each later renewal. So when the member's silence ends, every node has heard
+// of it or has no lease, and nobody acknowledges anything.
+void MemberService::set_refused(NodeId node, bool is_refused) {
+  if (members_.find(node)->is_refused == is_refused) return;
+  tell_all(membership::Absence{node, is_refused});
+  const uint64_t leases_end_ns = state_.now_ns() + to_ns(state_.options().loss_timeout_ms);
+  members_.change(node, [&](Members::Entry& entry) {
+    entry.is_refused = is_refused;
+    entry.silent_until_ns = is_refused ? std::max(leases_end_ns, earlier_leases_end_ns_) : 0;
+  });
+}
+
+// False: a predecessor on another host may be frozen, and its clients may still read.
+bool MemberService::record_lease(NodeId node, Link& link) {
+  const uint64_t host = hash(object_id_from_name(host_of(state_.node(node).info.address)), 0);
+  const Members::Entry& entry = *members_.find(node);
+  if (entry.record.host != host && entry.record.host != 0 && is_silent(node)) return false;
+  const uint64_t change = update(node, [&](Members::Entry& changed) {
+    changed.record.lease_ms = std::max(changed.record.lease_ms, state_.options().loss_timeout_ms);
+    changed.record.host = host;
+  });
+  link.lease_change = std::max(link.lease_change, change);
+  link.change = std::max(link.change, change);
+  return true;
+}
+
+// A long inventory for a new leader must not cost the lease, so such a member stays silent instead.
+void MemberService::take(NodeId from, const membership::Renew& renew) {
+  const Members::Entry& entry = *members_.find(from);
+  const uint32_t lease_ms = state_.options().loss_timeout_ms;
+  if (!state_.decisions().is_stored(links_.at(from).lease_change) &&
+      (cannot_record() || !state_.decisions().is_failing())) {
+    return;
+  }
+  if (entry.stage != MemberStage::kPresent) {
+    if (entry.stage < MemberStage::kListing || entry.record.is_absent || !is_silent(from)) return;
+    members_.change(from, [&](Members::Entry& changed) {
+      changed.silent_until_ns =
+          std::max(changed.silent_until_ns, state_.now_ns() + to_ns(lease_ms));
+    });
+  }
+  tell(from, membership::Renewed{renew.sent, lease_ms});
+}
+
+std::vector<NodeId> MemberService::silent_holders(const ObjectId& id) {
+  std::vector<NodeId> nodes;
+  if (!members_.is_any_unsynced()) return nodes;
+  // The table has a member's copies for a second after its connection's end.
+  state_.holdings().for_each_put(id,
+                                 [&](NodeId node, Version, const Copy&) { nodes.push_back(node); });
+  for (const auto& [node, held] : members_.silent_holders(id)) nodes.push_back(node);
+  nodes.insert(nodes.end(), members_.unreported().begin(), members_.unreported().end());
+  std::erase_if(nodes, [this](NodeId node) { return !is_silent(node); });
+  return nodes;
+}
+
 // ---- for deletes --------------------------------------------------------------------------------
 
 bool MemberService::may_delete() {
   // A store that was lost cannot say which members are still finding their way back.
-  if (members_.is_any_expected() || (state_.awaits_strangers() && state_.is_in_grace()))
-    return false;
+  if (members_.is_any_expected() || state_.awaits_strangers()) return false;
   if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
   return rounds_.has_passed(needed_round_);
 }
@@ -119,7 +178,7 @@ bool MemberService::may_return(NodeId node) const {
   const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
   const bool is_overdue = away_ms >= state_.options().loss_timeout_ms &&
                           (members_.hears_half() || entry.record.lacks_storage) &&
-                          state_.restart_ns_left(node) == 0;
+                          state_.restart_ns_left(node) == 0 && !is_silent(node);
   return entry.record.is_absent && !entry.record.is_lost && !is_overdue;
 }
 
@@ -246,6 +305,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     entry.life = hello.life;
     entry.record.lacks_storage = !hello.has_storage;
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
+    if (entry.record.is_absent) entry.is_refused = true;
     if (has_missed) entry.record.is_written_off = true;
   });
   queues_.open(from);
@@ -253,7 +313,9 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   link.notices_told = notices_.size();
   tell(from, membership::Welcome{members_.find(from)->joined_at});
   tell(from, membership::Owed{told_owed_});
-  for (const NodeId node : members_.absent()) tell(from, membership::Absence{node, true});
+  for (const auto& [node, entry] : members_.all()) {
+    if (entry.is_refused) tell(from, membership::Absence{node, true});
+  }
   // One that is only cut off still serves what has been deleted since.
   for (const auto& [node, record] : members_.former()) tell(from, membership::Absence{node, true});
   queue_missed_removals(from, link);
@@ -265,6 +327,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   link.change = std::max({link.change, change, voided});
   link.applied = 0;
   link.moved_ns = state_.now_ns();
+  record_lease(from, link);
   pending_.insert(from);
   count_unaccounted();
 }
@@ -423,7 +486,7 @@ bool MemberService::advance(NodeId node, Link& link) {
   if (entry.record.owes_log) {
     link.change = update(node, [](Members::Entry& changed) { changed.record.owes_log = false; });
   }
-  if (awaits_store(link)) return false;
+  if (!record_lease(node, link) || awaits_store(link)) return false;
   if (entry.stage == MemberStage::kOwing) {
     if (!state_.decisions().is_stored(link.commit_change) || must_let_others_list(node))
       return false;
@@ -454,6 +517,7 @@ void MemberService::admit(NodeId node, Link& link) {
     entry.record.is_absent = entry.record.is_lost = false;
     entry.record.retained_ms = 0;
   });
+  set_refused(node, false);
   link.may_have_missed = link.needs_record = false;
   link.heard_of = removals_.last_number();
   tell(node, membership::Admitted{});
@@ -470,6 +534,7 @@ void MemberService::take(NodeId from, const membership::Inherited& page) {
     update(member.node, [&](Members::Entry& entry) {
       entry.record.is_written_off = entry.record.is_written_off || member.is_written_off;
     });
+    set_refused(member.node, true);
   }
   uint64_t change = 0;
   for (const auto& [node, entry] : members_.all()) {
@@ -498,9 +563,7 @@ void MemberService::take(NodeId from, const membership::Flushed& flushed) {
   links_.at(from).moved_ns = state_.now_ns();
 }
 
-void MemberService::take(NodeId from, const membership::FlushWanted& wanted) {
-  if (members_.is_member(wanted.reader)) rounds_.include(wanted.reader);
-  if (wanted.is_repeat) return;
+void MemberService::take(NodeId from, const membership::FlushWanted& /*wanted*/) {
   owes_round_ = true;
   rounds_.include(from);
 }
@@ -548,6 +611,7 @@ void MemberService::mark_absent(NodeId node) {
     entry.stage = MemberStage::kAway;
     entry.record.is_absent = true;
   });
+  set_refused(node, true);
   unlink(node);
   count_unaccounted();
 }
@@ -564,6 +628,8 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
   mark_absent(from);
   const auto stop = [&](Members::Entry& entry) {
     entry.record.has_stopped = !entry.record.is_lost && !links_.at(from).is_goodbye_void;
+    entry.record.lease_ms = 0;
+    entry.silent_until_ns = 0;
   };
   if (goodbye.is_leaving && !goodbye.has_lost) folders_.on_left(from);
   const uint64_t change = goodbye.is_leaving ? remove(from) : update(from, stop);
@@ -751,9 +817,13 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
     if (may_come || now_ns < inherited_until_ns_) return;
     log::warn("member_absent", {{"node", node}, {"why", "it has not joined this leader"}});
     mark_absent(node);
+  } else if (entry.is_silent(now_ns)) {
+    return;
+  } else if (entry.record.lease_ms != 0) {
+    update(node, [](Members::Entry& changed) { changed.record.lease_ms = 0; });
   } else if (!entry.record.is_lost) {
-    const bool is_silent = state_.is_lost(node) && members_.hears_majority();
-    if (!is_silent && !absences_.is_outvoted(entry)) return;
+    const bool is_lost = state_.is_lost(node) && members_.hears_majority();
+    if (!is_lost && !absences_.is_outvoted(entry)) return;
     update(node, [](Members::Entry& changed) {
       changed.record.is_lost = true;
       changed.record.has_stopped = false;

@@ -53,8 +53,8 @@ class MemberService : public DirectoryService {
   // ---- for deletes -----------------------------------------------------------------------------
 
   OrderQueues& queues() { return queues_; }
-  // True if every member is connected or known to all others as absent, and the leader knows all
-  // copies that were read from the absent ones. The call requests a flush if one is needed.
+  // True if every member has joined this leader or is absent, and no record that one has dropped
+  // can return. The call requests a flush if one is needed.
   bool may_delete();
   // Passes a jump of the version clock on to all members. False: some may lack it, so the next
   // leader could grant a version below this one's.
@@ -65,6 +65,9 @@ class MemberService : public DirectoryService {
   bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
   // Nodes that do not reach this directory may be serving each other.
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
+  // The silent members whose clients may still read a put of the id.
+  std::vector<NodeId> silent_holders(const ObjectId& id);
+  bool is_silent(NodeId node) const { return members_.is_silent(node, state_.now_ns()); }
   // The member is absent, and a write must wait for it if it may hold the name.
   bool may_return(NodeId node) const;
   // The leader is about to remove puts. absence_change() then covers the store's note of that.
@@ -129,6 +132,7 @@ class MemberService : public DirectoryService {
     uint64_t turns = 0;            // the last batch that was granted before its Hello
     uint64_t orders = 0;           // that it must have applied for its next stage
     uint64_t change = 0;           // of the store that must be durable for its next stage
+    uint64_t lease_change = 0;     // that lets the next leader know of its lease
     uint64_t commit_change = 0;    // the last one that settle_committed() has made
     uint64_t heard_of = 0;         // the last of the recent removals that needs no repeating
     size_t notices_told = 0;       // bytes of notices_
@@ -146,6 +150,7 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::Hello& hello);
   void take(NodeId from, const membership::Inherited& page);
   void take(NodeId from, const membership::Ready& ready);
+  void take(NodeId from, const membership::Renew& renew);
   void take(NodeId from, const membership::Flushed& flushed);
   void take(NodeId from, const membership::FlushWanted& wanted);
   void take(NodeId from, const membership::Goodbye& goodbye);
@@ -159,6 +164,8 @@ class MemberService : public DirectoryService {
   void queue_first_removals(NodeId node);
   bool has_all_removals() const;
   Tombstone spare_survivors(Tombstone tombstone, bool is_of_this_epoch);
+  void set_refused(NodeId node, bool is_refused);
+  bool record_lease(NodeId node, Link& link);
   void mark_absent(NodeId node);
   void unlink(NodeId node);
   uint64_t remove(NodeId node, const std::optional<MemberRecord>& former = std::nullopt);
@@ -207,11 +214,12 @@ class MemberService : public DirectoryService {
   bool was_round_empty_ = false;  // so no answer wakes those who wait for it
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
-  bool had_members_ = false;         // this epoch found member records in the store
-  bool has_lost_store_ = false;      // a node was a member of another store
-  uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
-  uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one
-  uint64_t clock_round_ = 0;         // that spreads its last jump; 0: it has
+  bool had_members_ = false;            // this epoch found member records in the store
+  bool has_lost_store_ = false;         // a node was a member of another store
+  uint64_t earlier_leases_end_ns_ = 0;  // those of earlier leaders
+  uint64_t inherited_until_ns_ = 0;     // further journals of release 0.1 are waited for
+  uint64_t clock_lead_ns_ = 0;          // of the version clock over the monotonic one
+  uint64_t clock_round_ = 0;            // that spreads its last jump; 0: it has
   uint64_t told_owed_ = 0;
   uint64_t tell_owed_ns_ = 0;
   uint64_t maintain_ns_ = 0;

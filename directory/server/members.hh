@@ -4,7 +4,10 @@
 //            Hello             Proceed             Ready              Admitted
 //   Away -----------> Owing -----------> Listing --------> Clearing ----------> Present
 //     ^-----------------'-------------------'-----------------'--------------------'
-//                             the connection ends: the member is absent
+//                                        the connection ends
+//
+// A member that is not present is *silent* while a lease may run, and writes of the names that it
+// may hold wait. After that it is absent.
 //
 // A member that is lost and written off, or forgotten, is a former member until its next Hello.
 //
@@ -31,7 +34,7 @@ namespace obj::directory {
 // What the decision store keeps.
 struct MemberRecord {
   NodeId node = kNoNode;
-  bool is_absent = false;       // deletes do not wait for it, and no node reads from it
+  bool is_absent = false;       // its connection has ended, so its removals are stored
   bool is_lost = false;         // it no longer counts in majorities
   bool is_written_off = false;  // no removals are stored for it
   bool owes_log = false;        // the removals in the shared log, from the number `log_cursor` on
@@ -42,12 +45,14 @@ struct MemberRecord {
   Version former_since = 0;   // 0: it is no former member
   bool is_forgotten = false;  // by the operator
   bool lacks_storage = false;
+  uint32_t lease_ms = 0;  // the longest lease that it may have; 0: it has none
+  uint64_t host = 0;      // a hash of the host on which it was to get that lease
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
     return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.unused,
                     m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten,
-                    m.lacks_storage);
+                    m.lacks_storage, m.lease_ms, m.host);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -75,6 +80,11 @@ class Members {
     // Deletes wait for it, and it has not listed its copies.
     bool is_joining() const { return is_awaited() && stage < MemberStage::kClearing; }
 
+    // Its clients, or those of a node that still reads from it, may have a lease.
+    bool is_silent(uint64_t now_ns) const {
+      return stage != MemberStage::kPresent && now_ns < silent_until_ns;
+    }
+
     bool is_counted() const { return is_linked() || !record.is_lost; }
     bool is_staying() const {
       return is_linked() ? !is_stopping : !record.is_lost && !record.has_stopped;
@@ -82,7 +92,10 @@ class Members {
 
     // The table does not show all that it holds, or it is not present.
     bool is_unsynced() const { return stage != MemberStage::kPresent || !are_copies_known; }
-    void free_held() { held = decltype(held)(0, held.hash_function()); }
+    void free_held() {
+      held = decltype(held)(0, held.hash_function());
+      held_scopes.clear();
+    }
 
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
@@ -90,10 +103,13 @@ class Members {
     bool is_stopping = false;       // or it has stopped, if it is not linked
     bool was_lost = false;          // before its last join: lost, or absent for the loss timeout
     uint64_t absent_since_ns = 0;   // or since when this directory leads
-    Version joined_at = 0;          // the clock of its Welcome, which its later puts exceed
-    uint64_t life = 0;              // see membership::Hello
-    // Its copies that left the table with its lease.
+    uint64_t silent_until_ns = 0;
+    bool is_refused = false;  // the other members were told not to read from it
+    Version joined_at = 0;    // the clock of its Welcome, which its later puts exceed
+    uint64_t life = 0;        // see membership::Hello
+    // Its copies that have left the table, and what it was fetching or putting.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
+    std::set<ScopeId> held_scopes;
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
@@ -124,6 +140,9 @@ class Members {
     return is_member(node) && find(node)->stage == MemberStage::kPresent;
   }
   bool is_absent(NodeId node) const { return is_member(node) && find(node)->record.is_absent; }
+  bool is_silent(NodeId node, uint64_t now_ns) const {
+    return is_member(node) && find(node)->is_silent(now_ns);
+  }
   bool holds_unknown(NodeId node) const { return is_absent(node) && !find(node)->are_copies_known; }
   // These two leave out the members that are lost. Both are true if no member is left.
   bool hears_majority() const { return counted_ == 0 || 2 * heard_ > counted_; }
@@ -174,10 +193,14 @@ class Members {
   // REQUIRES: the node is no member.
   void add_former(const MemberRecord& record) { former_[record.node] = record; }
 
-  void note_held(NodeId node, const ObjectId& id, Held put) {
+  void note_held(NodeId node, const ObjectId& id, const ObjectShape& put) {
+    note_held(node, id, {put.version, put.attributes->owner, put.origin}, put.attributes->scope);
+  }
+  void note_held(NodeId node, const ObjectId& id, Held put, ScopeId scope = kNoScope) {
     const auto found = entries_.find(node);
     if (found == entries_.end()) return;
     found->second.held[id] = put;
+    if (scope != kNoScope) found->second.held_scopes.insert(scope);
     if (found->second.is_unsynced()) holding_.insert(node);
   }
   // The silent members that held the id, with their puts.

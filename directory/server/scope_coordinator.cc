@@ -299,7 +299,7 @@ void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
   }
   store(end);
   const uint64_t flush = expects_member(nodes_, cluster_, awake_ns_) ? 0 : post_flush();
-  waiting_.push_back({from, {request.number, now}, false, flush});
+  waiting_.push_back({from, {request.number, now}, false, flush, request.id});
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
@@ -544,6 +544,7 @@ void ScopeCoordinator::answer_waiting() {
     const auto node = nodes_.find(waiting.to);
     if (node == nodes_.end() || !node->second.is_connected) return true;
     if (waiting.flush == 0 || waiting.flush > flushed || node->second.next_page) return false;
+    if (waiting.ended != kNoScope && cluster_.has_silent_holder(waiting.ended)) return false;
     if (waiting.is_list) send_totals(waiting.to);
     mail(waiting.to, waiting.answer);
     return true;

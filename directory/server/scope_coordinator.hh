@@ -33,6 +33,8 @@ class ScopeNodes {
   virtual bool hears_majority() const = 0;
   virtual bool is_rebuilding() const = 0;
   virtual bool is_lost(NodeId node) const = 0;
+  // A member that has not heard of the scope's end may still serve its objects.
+  virtual bool has_silent_holder(ScopeId /*scope*/) const { return false; }
 };
 
 // Lifetime: the constructor's references must outlive it, and so must the epoch of `decisions`.
@@ -127,6 +129,7 @@ class ScopeCoordinator {
     ScopeAnswer answer;
     bool is_list;
     uint64_t flush;  // 0: the directory is still rebuilding
+    ScopeId ended = kNoScope;
   };
 
   void advance();

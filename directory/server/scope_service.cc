@@ -61,4 +61,15 @@ void OrphanedLifetimes::count(const Record& record) {
   use.newest = std::max(use.newest, record.version);
 }
 
+// A member's list is whole only when all its copies have left the table.
+bool ScopeService::has_silent_holder(ScopeId scope) const {
+  return state_.awaits_strangers() ||
+         std::ranges::any_of(state_.members().all(), [&](const auto& each) {
+           const auto& [node, entry] = each;
+           return entry.is_silent(state_.now_ns()) &&
+                  (!entry.are_copies_known || state_.is_alive(node) ||
+                   state_.has_retired_copies() || entry.held_scopes.contains(scope));
+         });
+}
+
 }  // namespace obj::directory

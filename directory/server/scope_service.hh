@@ -108,6 +108,7 @@ class ScopeService : public DirectoryService, private ScopeNodes {
   bool hears_majority() const final { return state_.members().hears_majority(); }
   bool is_rebuilding() const final { return state_.rebuilding(); }
   bool is_lost(NodeId node) const final { return state_.is_lost(node); }
+  bool has_silent_holder(ScopeId scope) const final;
 
   DirectoryState& state_;
   NodeChannel& channel_;

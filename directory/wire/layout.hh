@@ -140,6 +140,7 @@ inline constexpr uint16_t kKindRemoved = 2;
 inline constexpr uint16_t kKindStored =
     3;  // generation_and_flags: writer in bits 32..63, size below
 inline constexpr uint16_t kKindUnstored = 4;
+inline constexpr uint16_t kKindUnconfirmed = 5;
 
 // generation_and_flags: generation in bits 16..63.
 inline constexpr uint64_t kFlagSealed = 1;

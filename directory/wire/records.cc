@@ -48,6 +48,7 @@ bool stored_from_wire(const ReportRecord& record, CopyReport& report) {
 
 ReportRecord to_wire(const CopyReport& report) {
   if (report.writer != kNoNode) return stored_to_wire(report);
+  const uint16_t held_kind = report.is_unconfirmed ? kKindUnconfirmed : kKindHeld;
   return {.id = report.id,
           .data_bytes = report.shape.data_bytes,
           .offset = report.copy.offset,
@@ -55,7 +56,7 @@ ReportRecord to_wire(const CopyReport& report) {
           .metadata_bytes = report.shape.metadata_bytes,
           .origin = report.shape.origin,
           .slot = report.copy.slot,
-          .kind = report.kind == ReportKind::kHeld ? kKindHeld : kKindRemoved,
+          .kind = report.kind == ReportKind::kHeld ? held_kind : kKindRemoved,
           .attribute_bytes = attribute_bytes(report.shape),
           .version = report.shape.version};
 }
@@ -65,15 +66,17 @@ bool from_wire(const ReportRecord& record, CopyReport& report) {
   report.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
   report.copy.offset = record.offset;
   report.copy.slot = record.slot;
-  const bool is_held = record.kind == kKindHeld || record.kind == kKindStored;
+  report.is_unconfirmed = record.kind == kKindUnconfirmed;
+  const bool is_held =
+      record.kind == kKindHeld || record.kind == kKindStored || report.is_unconfirmed;
   if (!is_held && record.attribute_bytes != 0) return false;
   if (record.kind == kKindStored || record.kind == kKindUnstored) {
     return stored_from_wire(record, report);
   }
   report.writer = kNoNode;
-  report.kind = record.kind == kKindHeld ? ReportKind::kHeld : ReportKind::kRemoved;
+  report.kind = is_held ? ReportKind::kHeld : ReportKind::kRemoved;
   if (!unpack(record.generation_and_flags, report.copy)) return false;
-  if (record.kind == kKindHeld) return report.copy.state != CopyState::kShared;
+  if (is_held) return report.copy.state != CopyState::kShared;
   return record.kind == kKindRemoved &&
          report == removed(report.id, report.copy.slot, report.copy.generation);
 }

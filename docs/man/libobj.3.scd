@@ -258,7 +258,7 @@ A ticket names an object and a node that holds it. Its bytes mean the same on ev
 any message. *objctl*(1) takes the text of a ticket.
 
 A get by ticket asks that node for the object, and not the directory.
-It works while the directory is down or frozen if this node knows the holder's address. Unless
+It works while the directory is down or frozen if this node's lease runs and it knows the holder's address. Unless
 *warm_connections* is 0, a node learns a sample of the addresses within seconds: those of 64 nodes, or of
 *warm_connections* nodes if that is more. It asks the directory for any other when it needs it.
 

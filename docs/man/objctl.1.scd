@@ -580,7 +580,7 @@ add new ones.
 	leader has the address of the directory that leads, its epoch, and the identity of its store. Without
 	has_leader it is null, and leader_trouble says why. With store_failing, store_trouble says why the leader
 	cannot store its decisions. admitted says that this node has applied the deletes that it had missed, and that the
-	leader knows its objects.
+	leader knows its objects. Without has_lease, this node's reads wait, unless stale_reads is true; see *objd.conf*(5).
 
 	leader_figures has the last leader's nodes_alive, nodes_dead and objects, the memory_bytes and memory_limit_bytes of
 	its process, and since its start requests, busy_s and last_store_error.

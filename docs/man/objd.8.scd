@@ -129,7 +129,7 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *SIGHUP*
 	Reopen *log_file*. To rotate the log, rename the file and then send the signal. objd also reads the
-	configuration file again and applies *log_level*, *unconfirmed_objects*, *stop_timeout_s* and all
+	configuration file again and applies *log_level*, *unconfirmed_objects*, *stale_reads*, *stop_timeout_s* and all
 	*pull_bandwidth* keys. It logs a change of any other key as setting_needs_restart. If the file has an error, no setting changes.
 
 # EXIT STATUS

@@ -231,18 +231,26 @@ Lists
 	What this node does with objects that may have been deleted while it was away. After a restart, a node of
 	a cluster withholds its stored objects until the leader has told it the deletes that it missed. If it had
 	left or was forgotten, or if those deletes have expired, it withholds all objects that no other node has, in
-	memory too, and logs *unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and does not wait
-	for a leader. *drop* removes the objects that no other node has. A reload applies a change; set the key back
+	memory too, and logs *unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and with *stale_reads* = allow
+	it needs no leader. *drop* removes the objects that no other node has. A reload applies a change; set the key back
 	afterwards. Default: withhold.
 
 	A node also withholds an object whose name another put has taken while the node was away, unless the leader had
 	listed it as lost: then that put has replaced it. *objctl doctor* on that node names it. Start the node alone to read
 	that value, or delete the name, which removes both puts.
 
+*stale_reads* = refuse | allow
+	Whether this node serves its clients without a lease. The leader renews a node's lease every second, and it lasts
+	almost *node_loss_timeout_s*. A node without one may have missed a delete or a replace, so its reads wait until
+	their timeout. With *allow* it serves what it has, and asks any directory where other objects are. It may then
+	return a value that was deleted or replaced. A reload applies a change. Default: refuse.
+
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are
 	restored elsewhere, its members leave their scopes, and kept objects that only it held are reported as
-	lost. Choose more than the longest pause of a live node. *objctl restart* gets 30 s more. Default: 10.
+	lost. It is also the length of a node's lease, so deletes and replaces wait that long for a silent holder, and
+	gets outlast the leader for that long. Choose more than the longest pause of a live node, and than a failover.
+	*objctl restart* gets 30 s more. Default: 10.
 
 *secret_file* = _PATH_
 	A file whose content is the cluster's shared secret, of 16 to 4096 bytes without the line ends at its end. objd

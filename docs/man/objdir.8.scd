@@ -21,9 +21,10 @@ the nodes report their copies again. Until they have, objdir answers "ask again"
 One directory, the leader, also decides about puts, deletes, scopes and losses. It keeps its decisions
 in *state_directory* or in etcd.
 
-With several directories, lookups survive the loss of any of them, because each node reports to all. With *etcd*,
-another directory also takes over as leader, usually within 5 seconds. That takes longer if etcd loses its own
-leader too, or if very many deletes are stored for absent nodes. Without etcd, only the first of the nodes' list leads.
+With several directories, each node reports to all. With *etcd*,
+another directory takes over as leader, usually within 5 seconds. That takes longer if etcd loses its own
+leader too, or if very many deletes are stored for absent nodes. Without etcd, only the first of the nodes' list leads,
+and the others answer only nodes with *stale_reads* = allow.
 
 A stale location is harmless, because a reader verifies each copy at its holder.
 

@@ -64,6 +64,7 @@ struct ClusterConfig {
   uint32_t loss_timeout_ms = 10'000;
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
+  bool allows_stale_reads = false;
   Secrets secret;
   uint32_t node_id = 0;     // 0: drawn from the address
   std::string net_devices;  // UCX_NET_DEVICES; empty: chosen by the fabric

@@ -45,10 +45,9 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
 }
 
 LocationReporter::LocationReporter(NodeParts& parts, directory::DirectoryClient& directory,
-                                   DeleteAgent& deletes, OnOutside on_outside)
+                                   OnOutside on_outside)
     : parts_(parts),
       directory_(directory),
-      deletes_(deletes),
       on_outside_(std::move(on_outside)),
       orphans_(directory, parts.timers) {
   parts_.store.listeners().add(*this);
@@ -84,6 +83,11 @@ void LocationReporter::report_sealed(const Placement& placement) {
   directory_.report(placement.id, shape_of(placement, parts_.self), sealed_copy(placement));
 }
 
+Placement LocationReporter::seal_reported(ObjectRef ref) {
+  is_reported_ = true;
+  return parts_.store.seal(ref, kPullSession).value();
+}
+
 std::optional<directory::CopyReport> LocationReporter::find_copy(const ObjectId& id) const {
   if (const auto info = parts_.store.look_up(id); info && info->sealed) {
     return directory::held(id, shape_of(info->placement, parts_.self),
@@ -103,7 +107,6 @@ void LocationReporter::on_gone(const Placement& placement, Departure why) {
   if (record != nullptr && !record->in_memory && record->ref == placement.ref) {
     return report_spilled(record->copy);
   }
-  if (why == Departure::kEvicted) deletes_.on_evicted(placement.id);
   const directory::Copy copy = sealed_copy(placement);
   directory_.withdraw(placement.id, copy.slot, copy.generation,
                       why == Departure::kEvicted && placement.attributes.is_cache());

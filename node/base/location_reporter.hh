@@ -8,12 +8,12 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "directory/client/directory_client.hh"
 #include "node/base/left_records.hh"
 #include "node/base/node_parts.hh"
-#include "node/delete/delete_agent.hh"
 
 namespace obj {
 
@@ -34,12 +34,13 @@ class LocationReporter : private StoreListener, private RecordListener {
   // Hears of a put, with its origin, that clients are about to miss in the table.
   using OnOutside = std::function<void(const Placement&, uint32_t)>;
 
-  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, DeleteAgent& deletes,
-                   OnOutside on_outside);
+  LocationReporter(NodeParts& parts, directory::DirectoryClient& directory, OnOutside on_outside);
   ~LocationReporter() override;
 
   // Also for a copy whose role has changed.
   void report_sealed(const Placement& placement);
+  // Seals a pulled copy without reporting it once more. REQUIRES: it is in the index.
+  Placement seal_reported(ObjectRef ref);
   // This node's whole copy of the object, in memory or storage, as it is reported.
   std::optional<directory::CopyReport> find_copy(const ObjectId& id) const;
 
@@ -57,7 +58,7 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   // StoreListener.
   void on_sealed(const Placement& placement) override {
-    report_sealed(placement);
+    if (!std::exchange(is_reported_, false)) report_sealed(placement);
     parts_.raise_floor(placement.id, placement.version, placement.attributes);
     // A client has put it into the fallback file.
     if (placement.origin == 0 && placement.offset >= parts_.arena.size())
@@ -87,9 +88,9 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
-  DeleteAgent& deletes_;
   OnOutside on_outside_;
   LeftRecords orphans_;
+  bool is_reported_ = false;  // the copy that is being sealed
   bool takes_promotions_ = true;
   std::vector<StoredEntry> stored_;  // of the resync that is running
   std::vector<Placement> sealed_;    // scratch

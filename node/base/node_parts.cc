@@ -204,6 +204,12 @@ bool NodeParts::is_draining() const {
          cluster->replication.drainer().status().stage != DrainStatus::Stage::kOff;
 }
 
+std::string NodeParts::why_no_lease() const {
+  return "this node has no lease, so it may have missed a delete or replace (stale_reads = allow "
+         "serves what it has): " +
+         cluster->directory.why_no_leader();
+}
+
 const SpillCopy* NodeParts::find_cold(const ObjectId& id) const {
   const SpilledObject* const object = find_record(id);
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;

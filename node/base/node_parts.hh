@@ -22,6 +22,7 @@
 #include "node/base/local_puts.hh"
 #include "node/base/local_tombstones.hh"
 #include "node/base/lone_gap.hh"
+#include "node/base/node_lease.hh"
 #include "node/base/read_leases.hh"
 #include "node/base/saved_clock.hh"
 #include "node/storage/storage.hh"
@@ -65,6 +66,9 @@ struct ServiceCounters {
   uint64_t restores = 0;         // gets and restores of objects that were only in storage
   uint64_t restore_failures = 0;
 };
+
+// Of a write that names no timeout. It outlasts the lease of a dead node.
+inline constexpr uint64_t kWriteTimeoutNs = 30'000'000'000;
 
 inline constexpr const char* kNoClusterText = "this objd is alone: it has no `listen` address";
 
@@ -141,6 +145,10 @@ struct NodeParts {
   std::string scope_text(ScopeId scope) const;
 
   bool is_draining() const;
+  // The node has its lease, or needs none.
+  bool may_read() { return own_lease.allows_reads(now_ns); }
+  // Why it has none, as a sentence that names the fix.
+  std::string why_no_lease() const;
 
   // A message that names who holds the memory. Making it reads all pins, and many requests can time
   // out at once, so it is cached for the iteration.
@@ -158,6 +166,7 @@ struct NodeParts {
   DaemonPins pins;  // for pulls, for other nodes, and for calls that have read a replaced put
   DaemonPins spill_pins{kSpillSession};
   ReadLeases leases;  // that other nodes are given
+  NodeLease own_lease;
   SavedClock saved_clock;
   LoneGap lone_gap;
   StagedPuts staged{*this};

@@ -93,7 +93,8 @@ Result<Operation> decode_open_scope(const Request& request, std::span<const std:
 
 GetHints hints_of(const Request& request) {
   const bool if_exists = request.get.if_exists != 0;
-  return {request.get.holder, if_exists, !if_exists && request.get.is_expected != 0};
+  return {request.get.holder, if_exists, !if_exists && request.get.is_expected != 0,
+          request.get.after};
 }
 
 Result<Operation> decode_lookup(const Request& request, std::span<const std::byte> blocks) {
@@ -189,7 +190,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       if (request.cancel.target_tag >= layout.requests_max) return invalid("target_tag");
       return op::Cancel{request.cancel.target_tag};
     case RequestOp::kPrefetch:
-      return op::Prefetch{id, request.get.timeout_ms, more, request.get.holder};
+      return op::Prefetch{id, request.get.timeout_ms, more, request.get.holder, request.get.after};
     case RequestOp::kPush:
       if (request.push.node == 0) return invalid("node");
       return op::Push{id, request.push.node};

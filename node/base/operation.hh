@@ -120,8 +120,10 @@ struct Cancel {
 struct Prefetch {
   ObjectId id;
   int32_t timeout_ms;
-  bool more = false;    // the next request is of the same call
-  uint32_t holder = 0;  // the node that is expected to put it; 0: none
+  bool more = false;  // the next request is of the same call
+  // Of a stream's object: the node that is expected to put it, and the scope of that put.
+  uint32_t holder = 0;
+  ScopeId scope = kNoScope;
 };
 struct Push {
   ObjectId id;

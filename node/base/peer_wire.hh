@@ -53,15 +53,15 @@ struct HolderQuery {
   };
 
   uint64_t tag = 0;
-  directory::NodeId reader = directory::kNoNode;
   std::vector<ObjectId> ids{};
   bool wants_bytes = false;
   bool is_for_ranges = false;        // the reader makes no copy, and reports its uses
   bool wants_bytes_by_rdma = false;  // only if the answer travels on a message lane
   Wait wait = Wait::kNo;
+  ScopeId scope = kNoScope;  // kQuietly: see GetHints
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.reader, m.ids, m.wants_bytes, m.is_for_ranges, m.wants_bytes_by_rdma,
-                    m.wait);
+    return std::tie(m.tag, m.ids, m.wants_bytes, m.is_for_ranges, m.wants_bytes_by_rdma, m.wait,
+                    m.scope);
   }
   bool is_valid() const { return ids.size() <= kQueryIdsMax; }
 };

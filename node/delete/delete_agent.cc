@@ -25,10 +25,7 @@ DeleteAgent::DeleteAgent(NodeParts& parts, directory::DirectoryClient& directory
       membership_(membership),
       open_(parts.timers, std::bind_front(&DeleteAgent::on_due, this)) {
   directory_.listen(directory::Topic::kDeletes, *this);
-  parts_.tombstones->on_dropped([this](const ObjectId& id) {
-    membership_.want_flush();
-    on_evicted(id);
-  });
+  parts_.tombstones->on_dropped([this](const ObjectId& /*id*/) { membership_.want_flush(); });
 }
 
 // ---- requests -----------------------------------------------------------------------------------
@@ -39,7 +36,7 @@ Result<void> DeleteAgent::remove(const ObjectId& id, Version called, const delet
   const uint64_t cookie = open_.next_tag();
   open_.add({.request = {.cookie = cookie, .id = id, .called = called, .own = own},
              .done = std::move(done)},
-            now_ns + kTimeoutNs);
+            now_ns + kWriteTimeoutNs);
   has_mail_ = true;
   if (called != 0) directory_.begin_delete(id);
   return {};
@@ -53,7 +50,7 @@ Result<void> DeleteAgent::end_replace(const deletes::ReplaceEnded& ended, uint64
             .replace = ended.replace,
             .has_replicas = ended.has_replicas};
   open.request.cookie = open_.next_tag();
-  open_.add(std::move(open), now_ns + kTimeoutNs);
+  open_.add(std::move(open), now_ns + kWriteTimeoutNs);
   has_mail_ = true;
   return {};
 }
@@ -109,7 +106,6 @@ void DeleteAgent::send(uint64_t cookie) {
   } else {
     mail.add(deletes::ReplaceEnded{open.request, open.replace, open.has_replicas});
   }
-  name_readers(directory::Tombstone::of_put(open.request.id, own.put, own.origin), mail);
   in_flight_++;
 }
 
@@ -163,6 +159,10 @@ void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
                                        : "deleted here, but other nodes may keep copies: " + why);
 }
 
+void DeleteAgent::give_up_all() {
+  while (!open_.empty()) on_due(open_.first_from(0), true);
+}
+
 // ---- orders -------------------------------------------------------------------------------------
 
 bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
@@ -196,7 +196,6 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   parts_.cluster->replication.commits().on_removal(tombstone);
   parts_.deleter->delete_up_to(tombstone);
   if (tombstone.is_staged) return;
-  name_readers(tombstone, mail_);
   // This node may be about to read another node's record of the put.
   if (parts_.storage != nullptr && parts_.find_record(tombstone.id) == nullptr &&
       directory_.subscriptions().contains(tombstone.id)) {
@@ -212,13 +211,6 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   if (parts_.storage == nullptr) return;
   parts_.storage->tier().remove_left(
       {{.id = tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
-}
-
-void DeleteAgent::name_readers(const directory::Tombstone& put, Mail& mail) {
-  if (!put.names_put()) return;
-  readers_.for_each(put.id, [&](uint32_t node) {
-    mail.add(deletes::Reader{{put.id, put.version}, node, put.origin});
-  });
 }
 
 // Storage that cannot confirm the removals leaves them to the journal.

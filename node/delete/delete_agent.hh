@@ -3,12 +3,9 @@
 // clients' deletes, and carries out the leader's orders. See docs/internals/deletes.md.
 #pragma once
 
-#include <array>
-#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <set>
 #include <span>
 #include <utility>
@@ -24,43 +21,6 @@
 #include "node/members/membership.hh"
 
 namespace obj {
-
-// The nodes that have lately asked this one for an object by ticket. The leader does not know their
-// copies yet, so a holder names them to a delete. Pure.
-//
-// It may name a node that has not asked, which costs that node one order.
-//
-// Limits: 16 KiB for each reader.
-class TicketReaders {
- public:
-  void add(uint32_t node, const ObjectId& id) { readers_[node].front().set(bit_of(id)); }
-  bool empty() const { return readers_.empty(); }
-
-  template <class Visit>
-  void for_each(const ObjectId& id, Visit&& visit) const {
-    for (const auto& [node, periods] : readers_) {
-      if (periods.front().test(bit_of(id)) || periods.back().test(bit_of(id))) visit(node);
-    }
-  }
-
-  void step(uint64_t now_ns) {
-    if (now_ns < period_end_ns_) return;
-    period_end_ns_ = now_ns + kPeriodNs;
-    std::erase_if(readers_, [](const auto& each) { return each.second.front().none(); });
-    for (auto& [node, periods] : readers_) periods = {Ids(), periods.front()};
-  }
-
- private:
-  // A reader reports its copy within half a second, or misses its lease.
-  static constexpr uint64_t kPeriodNs = 3'000'000'000;
-  static constexpr size_t kBits = 65'536;
-  using Ids = std::bitset<kBits>;
-
-  static size_t bit_of(const ObjectId& id) { return hash(id, 0) % kBits; }
-
-  std::map<uint32_t, std::array<Ids, 2>> readers_;  // this period and the last
-  uint64_t period_end_ns_ = 0;
-};
 
 // Lifetime: the arguments must outlive it.  Threads: the reactor thread.
 class DeleteAgent : private directory::TopicListener {
@@ -86,14 +46,9 @@ class DeleteAgent : private directory::TopicListener {
   // Sends the open requests to the new leader.
   void on_welcome();
 
-  void on_ticket_read(directory::NodeId reader, const ObjectId& id) { readers_.add(reader, id); }
-  void on_evicted(const ObjectId& id) {
-    if (readers_.empty()) return;
-    readers_.for_each(id, [this](uint32_t reader) { membership_.want_flush(reader); });
-  }
-
   bool has_open() const { return !open_.empty(); }
-  void keep_house(uint64_t now_ns) { readers_.step(now_ns); }
+  // The open requests end with an unknown outcome.
+  void give_up_all();
   // Sends the requests and acknowledgements that have gathered.
   void flush() {
     if (has_mail_) send();
@@ -105,7 +60,6 @@ class DeleteAgent : private directory::TopicListener {
  private:
   using Mail = directory::deletes::RunBatch<directory::deletes::ToLeader>;
 
-  static constexpr uint64_t kTimeoutNs = 5'000'000'000;
   static constexpr uint64_t kRepeatAfterNs = 100'000'000;
   static constexpr size_t kOpenMax = size_t{1} << 20;
 
@@ -127,7 +81,6 @@ class DeleteAgent : private directory::TopicListener {
   void take(directory::FreeOrder order);
   void apply(const directory::FreeOrder& order);
   void acknowledge(std::vector<directory::Tombstone> applied);
-  void name_readers(const directory::Tombstone& put, Mail& mail);
   void on_due(uint64_t cookie, bool is_late);
   void send();
   void send(uint64_t cookie);
@@ -136,7 +89,6 @@ class DeleteAgent : private directory::TopicListener {
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
   Membership& membership_;
-  TicketReaders readers_;
 
   OpenRequests<Open> open_;
   uint64_t unsent_from_ = 0;    // no cookie from this one on was sent to this leader

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/get/pull_driver.hh"
 #include "node/lookup/cluster_locator.hh"
 #include "node/replicas/replication.hh"
 
@@ -28,7 +29,8 @@ inline std::optional<Placement> peek_sealed(const ObjectStore& store, const Call
   const bool has_ref = member.state == CallMember::State::kInMemory;
   std::optional<Placement> found = has_ref ? store.sealed(member.ref) : std::nullopt;
   if (!found)
-    found = member.is_replaced ? store.withdrawn(member.ref) : peek_sealed(store, member.id);
+    found = member.is_replaced ? store.inventory().placement(member.ref.slot)
+                               : peek_sealed(store, member.id);
   return found;
 }
 
@@ -48,6 +50,12 @@ Outcome outcome_of_restore(const Error& error) {
 void GetService::get(RequestId request, const op::Get& get) {
   parts_.counters.slow_gets++;
   if (get.call != 0) return take_view(request, get);
+  if (get.timeout_ms == 0 && awaits_confirmation(get.id)) {
+    Call& call = add_single(request, Call::Kind::kGet, get.id, kConfirmMs);
+    call.members.front().pin_cell = get.pin_cell;
+    call.members.front().hints.if_exists = call.has_hints = true;
+    return start(call);
+  }
   if (get.timeout_ms == 0) {
     // A poll that misses has not asked the other nodes, and a get that does usually follows.
     const Outcome outcome = poll(request, get.id, get.pin_cell);
@@ -63,6 +71,11 @@ void GetService::get(RequestId request, const op::Get& get) {
   member.hints = get.hints;
   arriving_->has_hints |= get.hints.any();
   if (!get.more) start_arriving();
+}
+
+bool GetService::awaits_confirmation(const ObjectId& id) const {
+  return parts_.cluster != nullptr && parts_.cluster->driver.unconfirmed().contains(id) &&
+         parts_.cluster->directory.has_leader();
 }
 
 // A poll asks only this node. It starts a restore for the next get.
@@ -102,8 +115,11 @@ void GetService::wait(RequestId request, const op::Wait& wait) {
     return answer(request, *found);
   }
   if (parts_.is_cold(wait.id)) return parts_.answer(request, Outcome::kOk);
-  if (wait.timeout_ms != 0) {
-    Call& call = add_single(request, Call::Kind::kWait, wait.id, wait.timeout_ms);
+  const bool is_poll = wait.timeout_ms == 0;
+  if (!is_poll || awaits_confirmation(wait.id)) {
+    Call& call =
+        add_single(request, Call::Kind::kWait, wait.id, is_poll ? kConfirmMs : wait.timeout_ms);
+    call.members.front().hints.if_exists = call.has_hints = is_poll;
     call.members.front().pull_class = PullClass::kWait;
     return start(call);
   }
@@ -126,7 +142,9 @@ void GetService::start_local(RequestId request, const ObjectId& id, int32_t time
     if (owner.empty()) return answer(request, *found);
     return parts_.answer(request, parts_.store.pin(id, owner));
   }
-  if (!parts_.is_cold(id)) {
+  const bool is_unconfirmed = awaits_confirmation(id);
+  if (is_unconfirmed && timeout_ms == 0) timeout_ms = kConfirmMs;
+  if (!parts_.is_cold(id) && !is_unconfirmed) {
     // Another node may still have an object that this one evicted.
     const std::string why = parts_.cluster == nullptr ? misses_.here(id).why : "";
     return parts_.answer(request, Outcome::kNotFound, why);
@@ -138,6 +156,7 @@ void GetService::start_local(RequestId request, const ObjectId& id, int32_t time
   const Call::Kind kind = owner.empty() ? Call::Kind::kRestore : Call::Kind::kPin;
   Call& call = add_single(request, kind, id, timeout_ms);
   call.owner = owner;
+  call.members.front().hints.if_exists = call.has_hints = is_unconfirmed;
   start(call);
 }
 
@@ -265,11 +284,11 @@ Call& GetService::add_background(Call::Kind kind, const ObjectId& id, PullClass 
   return call;
 }
 
-void GetService::prefetch(const ObjectId& id, uint64_t deadline_ns, uint32_t holder) {
+void GetService::prefetch(const ObjectId& id, uint64_t deadline_ns, GetHints hints) {
   Call& call = add_background(Call::Kind::kPrefetch, id, PullClass::kPrefetch,
                               Want::Purpose::kPrefetch, deadline_ns);
-  call.members.front().hints = {.holder = holder, .is_expected = true};
-  call.has_hints = holder != 0;
+  call.members.front().hints = hints;
+  call.has_hints = hints.holder != 0;
   settle();
 }
 
@@ -589,6 +608,24 @@ void GetService::on_replaced_pulled(const Placement& placement) {
   });
   admission_.on_progress();
   settle();
+}
+
+void GetService::on_unconfirmed_pulled(const Placement& placement) {
+  calls_.for_each_member(placement.id, [&](CallMember& member) {
+    const bool is_get = member.call->kind <= Call::Kind::kLongGet;
+    if (is_get && member.is_linked() && member.is_pulling && member.joined_at_bytes == 0)
+      loader_.hold_replaced(member, placement);
+  });
+  admission_.on_progress();
+  settle();
+}
+
+bool GetService::is_wanted_by_stream(const WantedObject& object) {
+  for (const Want* want = object.wants; want != nullptr; want = want->next_want) {
+    const auto& member = static_cast<const CallMember&>(*want);
+    if (want->purpose == Want::Purpose::kPrefetch && member.hints.holder != 0) return true;
+  }
+  return false;
 }
 
 // Otherwise a multi-get of objects that change often would never have all of them at once.

@@ -72,7 +72,7 @@ class GetService : public RestoreListener {
   // null. It must not call this class.
   using PrefetchEnded = std::function<void(const Placement* copy)>;
   void set_prefetch_listener(PrefetchEnded listener) { on_prefetch_ended_ = std::move(listener); }
-  void prefetch(const ObjectId& id, uint64_t deadline_ns, uint32_t holder);
+  void prefetch(const ObjectId& id, uint64_t deadline_ns, GetHints hints);
   void cancel_oldest_prefetches(size_t count);
 
   // Ends calls at their deadlines, and admits others.
@@ -101,6 +101,11 @@ class GetService : public RestoreListener {
   }
   // Such a put has arrived, as a withdrawn object. It is for the wants that may_take_replaced().
   void on_replaced_pulled(const Placement& placement);
+  // The object came by a hint or a ticket, and is unsealed. It is for the gets that began before
+  // its read.
+  void on_unconfirmed_pulled(const Placement& placement);
+  // Only a stream's prefetch names a holder.
+  static bool is_wanted_by_stream(const WantedObject& object);
   // The batch of pulled copies is over. Clients need not wait for the bookkeeping that follows.
   void on_pulled_batch() { parts_.answers.flush(); }
   // The last copy of a kept object is gone, and nobody is going to put it again.
@@ -139,6 +144,8 @@ class GetService : public RestoreListener {
   static constexpr uint64_t kKeepAfterPollNs = 1'000'000'000;
   // The same for the objects that obj_wait() no longer needed, but not beyond its deadline.
   static constexpr uint64_t kKeepAfterWaitNs = 10'000'000'000;
+  // A poll waits so long for the leader to confirm the copy that a get has just brought.
+  static constexpr int32_t kConfirmMs = 1'000;
   // Storage does not report every end of a restore, so a prefetch waits for one at most this long.
   static constexpr uint64_t kPrefetchRestoreNs = 10'000'000'000;
 
@@ -147,6 +154,7 @@ class GetService : public RestoreListener {
                        Want::Purpose purpose, uint64_t deadline_ns);
   void start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                    const std::string& owner);
+  bool awaits_confirmation(const ObjectId& id) const;
   session::Outcome poll(RequestId request, const ObjectId& id, uint32_t pin_cell);
   void take_view(RequestId request, const op::Get& get);
   void start_arriving();

@@ -22,7 +22,8 @@ void Prefetcher::prefetch(RequestId request, const op::Prefetch& prefetch) {
   const bool can_come =
       parts_.cluster != nullptr || parts_.is_cold(id) || parts_.store.look_up(id).has_value();
   const uint64_t deadline_ns = deadline_after_ms(parts_.now_ns, prefetch.timeout_ms);
-  const bool is_queued = can_come && queue_.add(request.session, id, deadline_ns, prefetch.holder);
+  const GetHints hints{.holder = prefetch.holder, .is_expected = true, .scope = prefetch.scope};
+  const bool is_queued = can_come && queue_.add(request.session, id, deadline_ns, hints);
   timer_.wake();
   if (!prefetch.more) queue_.end_call(request.session);
   if (!can_come) return parts_.answer(request, Outcome::kNotFound, kNoClusterText);
@@ -69,7 +70,7 @@ void Prefetcher::step(uint64_t now_ns) {
   if (!has_room_for_calls()) return timer_.fire_by(now_ns + kPollNs);
   const PrefetchQueue::Slice slice = queue_.take(kSliceIds);
   if (slice.deadline_ns > now_ns) {
-    for (const ObjectId& id : slice.ids) gets_.prefetch(id, slice.deadline_ns, slice.holder);
+    for (const ObjectId& id : slice.ids) gets_.prefetch(id, slice.deadline_ns, slice.hints);
     progress_at_ns_ = now_ns;
   }
   if (!queue_.is_empty()) timer_.wake();

@@ -35,16 +35,16 @@ class PrefetchQueue {
   // Ids of one call, in their order.
   struct Slice {
     uint64_t deadline_ns;
-    uint32_t holder;
+    GetHints hints;
     std::vector<ObjectId> ids;
   };
 
   // False: there are too many.
-  bool add(SessionId session, const ObjectId& id, uint64_t deadline_ns, uint32_t holder = 0) {
+  bool add(SessionId session, const ObjectId& id, uint64_t deadline_ns, GetHints hints = {}) {
     if (size_ >= kIdsMax) return false;
     std::deque<Call>& calls = sessions_[session];
-    if (calls.empty() || calls.back().is_over || calls.back().holder != holder)
-      calls.push_back({deadline_ns, holder});
+    if (calls.empty() || calls.back().is_over || calls.back().hints != hints)
+      calls.push_back({deadline_ns, hints});
     calls.back().ids.push_back(id);
     size_++;
     return true;
@@ -79,7 +79,7 @@ class PrefetchQueue {
     Call& call = next->second.front();
     const auto end =
         call.ids.begin() + static_cast<ptrdiff_t>(std::min(count_max, call.ids.size()));
-    Slice slice{call.deadline_ns, call.holder, {call.ids.begin(), end}};
+    Slice slice{call.deadline_ns, call.hints, {call.ids.begin(), end}};
     call.ids.erase(call.ids.begin(), end);
     size_ -= slice.ids.size();
     if (call.ids.empty()) next->second.pop_front();
@@ -90,7 +90,7 @@ class PrefetchQueue {
  private:
   struct Call {
     uint64_t deadline_ns;
-    uint32_t holder;
+    GetHints hints;
     std::deque<ObjectId> ids = {};
     bool is_over = false;
   };

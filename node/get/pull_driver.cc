@@ -104,7 +104,10 @@ Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_n
   }
   if (parts_.cluster->awaited.is_awaited(id)) shared_.push_back(id);
   if (losses_.has_states()) losses_.on_requested(id, now_ns);
-  return manager().want(want, id, now_ns);
+  if (unconfirmed_.contains(id)) unconfirmed_.on_wanted(id);
+  const Result<uint64_t> bytes = manager().want(want, id, now_ns);
+  if (want.previous_want != nullptr) parts_.cluster->locator.holders().on_joined(id);
+  return bytes;
 }
 
 bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
@@ -134,6 +137,11 @@ bool PullDriver::is_awaited(const ObjectId& id) const {
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located) {
   // A hint would add a hundredth to the cost of each object of a large multi-get.
   constexpr size_t kHintedPullsMax = 256;
+  if (unconfirmed_.contains(id)) [[unlikely]] {
+    const directory::Located shown = located;
+    unconfirmed_.on_shown(id, shown.copies.empty() ? directory::ObjectShape() : shown.shape);
+    return on_locations(id, shown);
+  }
   if (AwaitedPuts& awaited = parts_.cluster->awaited; awaited.is_awaited(id)) {
     calls_.watch().on_change(id);
     awaited.on_locations(id, located);
@@ -383,6 +391,7 @@ PullDriver::Copy* PullDriver::find_copy(PullKey pull) {
 void PullDriver::handle(const pull_action::Reserve& action) {
   const uint32_t slot = slot_of_pull(action.pull);
   if (slot >= copies_.size()) copies_.resize(size_t{slot} + 1);
+  if (unconfirmed_.contains(action.id)) unconfirmed_.drop(action.id);
   const ObjectShape& shape = action.shape;
   Copy& copy = copies_[slot];
   OBJ_CHECK(copy.pull == kNoPull);
@@ -396,6 +405,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   if (shape.attributes.is_cache()) has_pulled_cache_ = true;
   copy.ref.reset();
   copy.is_shown = false;
+  copy.is_confirmed = is_confirmed(copy.spec);
   const bool would_drop = !has_storage_ && store_.room().room_for_copies() < shape.extent_bytes;
   const WantedObject* const object = would_drop ? manager_.find_wanted(action.id) : nullptr;
   const auto go_on = [this, pull = action.pull] {
@@ -437,8 +447,11 @@ void PullDriver::handle(const pull_action::Seal& action) {
     refused_[action.id] = copy.spec.version;
     return withdraw(copy, action.id);
   }
-  const auto sealed = store_.seal(*copy.ref, kPullSession);
-  if (!sealed) {
+  if (!copy.is_confirmed && !is_confirmed(copy.spec) && store_.look(*copy.ref)) {
+    deliver_unconfirmed(copy);
+  } else if (const auto sealed = store_.seal(*copy.ref, kPullSession)) {
+    calls_.on_sealed(*sealed);
+  } else {
     admission_.wake();
     return manager_.on_seal_failed(action.id);
   }
@@ -447,8 +460,31 @@ void PullDriver::handle(const pull_action::Seal& action) {
     timeline_ = action.timeline;
     timeline_count_++;
   }
-  calls_.on_sealed(*sealed);
   has_pulled_ = true;
+}
+
+// The leader has shown this node the put, or has ordered the copy. A stream uses no name twice.
+inline bool PullDriver::is_confirmed(const CreateSpec& spec) {
+  const directory::Located* const known = directory_.known(spec.id);
+  if (known != nullptr && known->shape.version == spec.version) return true;
+  const WantedObject* const object = manager_.find_wanted(spec.id);
+  return object != nullptr &&
+         (object->is_wanted_for(Want::Purpose::kReplica) || calls_.is_wanted_by_stream(*object));
+}
+
+// The calls that are left keep the object from being pulled again, and wait for the leader's word.
+[[gnu::noinline]] void PullDriver::deliver_unconfirmed(const Copy& copy) {
+  const Placement placement = store_.look(copy.ref.value())->placement;
+  const ObjectId& id = placement.id;
+  if (!claims_.empty()) claims_.end(id);
+  calls_.on_unconfirmed_pulled(placement);
+  const WantedObject* const object = manager_.find_wanted(id);
+  if (object != nullptr && object->wants != nullptr) {
+    parts_.cluster->locator.holders().subscribe_now(id);
+  } else {
+    manager_.on_seal_failed(id);
+  }
+  unconfirmed_.add(placement);
 }
 
 // The copy never becomes visible, so no later call finds it.
@@ -507,7 +543,8 @@ void PullDriver::give_back(ObjectRef copy) {
 void PullDriver::handle(const pull_action::ShowReady& action) {
   Copy& copy = copies_[slot_of_pull(action.pull)];
   const auto shown = store_.show_ready(*copy.ref, kPullSession, action.ready_bytes);
-  if (!shown || std::exchange(copy.is_shown, true)) return;
+  if (!shown || copy.is_shown || !(copy.is_confirmed || is_confirmed(copy.spec))) return;
+  copy.is_shown = copy.is_confirmed = true;
   const CreateSpec& spec = copy.spec;
   directory_.report(
       spec.id, {spec.data_bytes, spec.metadata_bytes, spec.origin, spec.version, spec.attributes},
@@ -558,6 +595,7 @@ void PullDriver::handle(const pull_action::Failed& action) {
 
 void PullDriver::stop(uint64_t now_ns) {
   is_stopped_ = true;
+  unconfirmed_.drop_all();
   manager().stop(now_ns);
 }
 

@@ -30,6 +30,7 @@
 #include "node/get/peer_table.hh"
 #include "node/get/pull_metrics.hh"
 #include "node/get/remote_restores.hh"
+#include "node/get/unconfirmed_copies.hh"
 #include "node/get/use_notices.hh"
 
 namespace obj {
@@ -85,6 +86,7 @@ class PullDriver : public directory::LocationListener,
     wake();
   }
   Offers& offers() { return offers_; }
+  UnconfirmedCopies& unconfirmed() { return unconfirmed_; }
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
 
@@ -108,6 +110,7 @@ class PullDriver : public directory::LocationListener,
                     .role = CopyRole::kSecondary};
     std::optional<ObjectRef> ref{};  // nothing while it waits in the admission queue
     bool is_shown = false;
+    bool is_confirmed = false;  // a write of the object will reach this node
   };
 
   struct Completion {
@@ -136,6 +139,8 @@ class PullDriver : public directory::LocationListener,
   void retry_refused(const ObjectId& id, Version shown);
   void finish_replaced(WantedObject& object, uint64_t now_ns);
   void deliver_replaced(const Copy& copy);
+  bool is_confirmed(const CreateSpec& spec);
+  void deliver_unconfirmed(const Copy& copy);
   void park_stalled(uint64_t now_ns);
   void tell_completions();
   void note_use(PullKey pull, const CompletedPart& part, ReadVia via);
@@ -209,6 +214,7 @@ class PullDriver : public directory::LocationListener,
   std::vector<Result<SlotSighting>> details_;
   std::vector<Completion> completions_;  // told to the manager at the next work()
   Offers offers_;
+  UnconfirmedCopies unconfirmed_{parts_};
   ObjectRecord record_;              // scratch
   std::vector<PullAction> actions_;  // scratch
 };

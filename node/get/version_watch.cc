@@ -139,7 +139,7 @@ void VersionWatch::serve(const Get& get, const directory::ObjectShape& put) {
 void VersionWatch::time_out(const Get& get) {
   std::string why =
       get.after == 0 ? "nobody has put it" : "it has no version above " + std::to_string(get.after);
-  if (parts_.cluster != nullptr && !parts_.cluster->directory.connected()) {
+  if (parts_.cluster != nullptr && !parts_.cluster->directory.can_locate()) {
     why = "the directory cannot be reached: see `objctl doctor`";
   } else if (parts_.cluster != nullptr) {
     if (std::string loss = parts_.cluster->losses.explain(get.id); !loss.empty()) why = loss;

@@ -7,7 +7,6 @@
 #include "base/containers/take_front.hh"
 #include "directory/location.hh"
 #include "node/base/location_reporter.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/lookup/holder_links.hh"
 #include "node/members/membership.hh"
 #include "node/put/put_claims.hh"
@@ -31,21 +30,19 @@ void HolderAnswers::answer(PeerId peer, const peer_wire::HolderQuery& query) {
   const bool may_carry =
       (query.wants_bytes || answer.is_by_rdma) && query.ids.size() <= peer_wire::kCarryingIdsMax;
   size_t room_bytes = may_carry ? peer_wire::kCarriedBytesMax : 0;
-  // The leader may not know what this node has pulled, and may not have called it absent yet.
+  // The leader knows nothing of the copies that a standby has located.
   const bool has_unknown_pulls =
-      (cluster_.directory.connected() || cluster_.membership.has_never_joined()) &&
-      !cluster_.membership.is_admitted();
+      cluster_.membership.allows_stale_reads() && !cluster_.membership.is_admitted();
   for (const ObjectId& id : query.ids) {
-    auto held = cluster_.reporter.find_copy(id);
+    auto held = parts_.own_lease.has_begun() ? cluster_.reporter.find_copy(id) : std::nullopt;
     if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) {
       const bool is_parked = query.wait != Wait::kNo && park(peer, id);
-      if (is_parked && query.wait == Wait::kQuietly) cluster_.put_claims.expect(id);
+      if (is_parked && query.wait == Wait::kQuietly) cluster_.put_claims.expect(id, query.scope);
       if (!is_parked || query.wait != Wait::kQuietly) answer.entries.push_back({.id = id});
       continue;
     }
     Entry& entry = answer.entries.emplace_back(id);
     entry.held = {std::move(held->shape), held->copy};
-    if (!query.is_for_ranges) cluster_.deletes.on_ticket_read(query.reader, id);
     if (held->copy.state != directory::CopyState::kSealed) continue;
     const ShownMark& mark = parts_.store.table().marks()[held->copy.slot];
     entry.is_shown = shown_version(mark.load(std::memory_order_relaxed)) != 0;

@@ -23,6 +23,8 @@ HolderQueries::HolderQueries(NodeParts& parts, ClusterParts& cluster, Events eve
 // ---- queries ------------------------------------------------------------------------------------
 
 void HolderQueries::ask(const ObjectId& id, GetHints hints) {
+  // The subscription confirms this node's copy, which another read would only replace.
+  if (cluster_.driver.unconfirmed().contains(id) && directory_.has_leader()) return;
   directory_.set_gate(this);
   Query& query = queries_[id];
   // An earlier get may be waiting for a denial, or for the seal.
@@ -33,6 +35,7 @@ void HolderQueries::ask(const ObjectId& id, GetHints hints) {
   if (!waits) query.wait = Wait::kNo;
   if (query.holder != hints.holder) unpark(id, query);
   query.holder = hints.holder;
+  query.scope = hints.scope;
   query.is_guess = query.is_hint = false;
   if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
   enqueue(id, query);
@@ -42,7 +45,7 @@ void HolderQueries::guess(const ObjectId& id) {
   const uint32_t hint = cluster_.hints.holder_of(id);
   const uint32_t holder = hint != 0 ? hint : cluster_.driver.peers().guess();
   if (holder == 0 || !cluster_.direct_rules.allows_guesses() || find(id) != nullptr ||
-      directory_.subscriptions().contains(id)) {
+      directory_.subscriptions().contains(id) || cluster_.driver.unconfirmed().contains(id)) {
     return;
   }
   ask(id, {.holder = holder, .if_exists = true});
@@ -71,6 +74,13 @@ uint64_t HolderQueries::last_denied(const ObjectId& id) const {
 void HolderQueries::distrust(const ObjectId& id) {
   if (Query* const query = queries_.empty() ? nullptr : find(id)) query->is_distrusted = true;
   cluster_.driver.offers().drop(id);
+  if (cluster_.driver.unconfirmed().contains(id)) cluster_.driver.unconfirmed().drop(id);
+}
+
+void HolderQueries::on_joined(const ObjectId& id) {
+  Query* const query = queries_.empty() ? nullptr : find(id);
+  if (query != nullptr && query->number <= sent_number_) query->is_distrusted = true;
+  cluster_.driver.offers().drop(id);
 }
 
 void HolderQueries::distrust_all() {
@@ -90,7 +100,7 @@ void HolderQueries::enqueue(const ObjectId& id, Query& query) {
   query.may_be_parked |= query.wait != Wait::kNo;
   query.next_ask_ns = now_ns() + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
-  unsent_[{query.holder, query.wait}].push_back(id);
+  unsent_[{query.holder, query.wait, query.scope}].push_back(id);
   timer_.wake();
   start_timer(id);
 }
@@ -186,20 +196,22 @@ void HolderQueries::subscribe(const ObjectId& id, Query& query) {
   is_subscribing_ = false;
 }
 
+void HolderQueries::subscribe_now(const ObjectId& id) {
+  Query* const query = find(id);
+  if (query != nullptr && query->is_deferred) subscribe(id, *query);
+}
+
 // Each deferral has a timer.
 void HolderQueries::subscribe_all() {
-  for (const Deadline& each : deadlines_) {
-    Query* const query = find(each.id);
-    if (query == nullptr || !query->is_deferred) continue;
-    subscribe(each.id, *query);
-  }
+  for (const Deadline& each : deadlines_) subscribe_now(each.id);
 }
 
 // ---- holders ------------------------------------------------------------------------------------
 
 void HolderQueries::send_queries() {
+  sent_number_ = last_number_;
   for (const auto& [to, ids] : std::exchange(unsent_, {})) {
-    const auto [node, wait] = to;
+    const auto [node, wait, scope] = to;
     // Shared memory needs no carried bytes.
     const ReadVia via =
         cluster_.direct_rules.is_allowed()
@@ -208,11 +220,11 @@ void HolderQueries::send_queries() {
     for (std::span rest(ids); !rest.empty();) {
       const auto some = take_front(rest, peer_wire::kQueryIdsMax);
       links_.send(node, peer_wire::HolderQuery{.tag = last_number_,
-                                               .reader = parts_.self.node,
                                                .ids = {some.begin(), some.end()},
                                                .wants_bytes = via == ReadVia::kUcx,
                                                .wants_bytes_by_rdma = via == ReadVia::kVerbs,
-                                               .wait = wait});
+                                               .wait = wait,
+                                               .scope = scope});
     }
   }
   for (auto& [node, ids] : std::exchange(unparked_, {})) {
@@ -230,10 +242,8 @@ void HolderQueries::send_queries() {
 uint64_t HolderQueries::question(uint32_t holder, std::vector<ObjectId> ids, OnAnswer done) {
   const uint64_t tag = kQuestionTag | next_number();
   questions_.emplace(tag, Question{holder, std::move(done)});
-  links_.send(
-      holder,
-      peer_wire::HolderQuery{
-          .tag = tag, .reader = parts_.self.node, .ids = std::move(ids), .is_for_ranges = true});
+  links_.send(holder,
+              peer_wire::HolderQuery{.tag = tag, .ids = std::move(ids), .is_for_ranges = true});
   return tag;
 }
 

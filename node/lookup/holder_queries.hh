@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -64,7 +65,10 @@ class HolderQueries : private directory::SubscriptionGate {
   // so the bytes that answers carry are void.
   void distrust(const ObjectId& id);
   void distrust_all();
-  // Sends the subscriptions that were kept back.
+  // A further get wants the object. Bytes that the holder has sent before are too old for it.
+  void on_joined(const ObjectId& id);
+  // These two send the subscriptions that were kept back.
+  void subscribe_now(const ObjectId& id);
   void subscribe_all();
   // No get wants the id any more.
   void on_unsubscribed(const ObjectId& id) override;
@@ -102,6 +106,7 @@ class HolderQueries : private directory::SubscriptionGate {
     bool is_distrusted = false;  // since the last ask()
     bool may_be_parked = false;  // at the holder
     Wait wait = Wait::kNo;
+    ScopeId scope = kNoScope;  // see GetHints
   };
   struct Question {
     uint32_t holder;
@@ -141,10 +146,11 @@ class HolderQueries : private directory::SubscriptionGate {
   uint64_t last_number_ = 0;
   bool is_subscribing_ = false;  // the gate is open
   FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
-  std::map<uint64_t, Question> questions_;                             // by tag
-  std::map<std::pair<uint32_t, Wait>, std::vector<ObjectId>> unsent_;  // by holder
-  std::map<uint32_t, std::vector<ObjectId>> unparked_;                 // the same
-  std::deque<Deadline> deadlines_;                                     // the earliest first
+  uint64_t sent_number_ = 0;                // the queries up to this one have left
+  std::map<uint64_t, Question> questions_;  // by tag
+  std::map<std::tuple<uint32_t, Wait, ScopeId>, std::vector<ObjectId>> unsent_;  // by holder
+  std::map<uint32_t, std::vector<ObjectId>> unparked_;                           // the same
+  std::deque<Deadline> deadlines_;  // the earliest first
 };
 
 }  // namespace obj

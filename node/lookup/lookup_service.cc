@@ -65,7 +65,8 @@ void LookupService::end_session(SessionId session) {
 void LookupService::run_due() {
   for (auto batch = batches_.begin(); batch != batches_.end();) {
     if (batch->ask_ns <= parts_.now_ns) ask(batch);
-    if (batch->misses_fast && parts_.cluster != nullptr && !parts_.cluster->directory.connected()) {
+    if (batch->misses_fast && parts_.cluster != nullptr &&
+        (!parts_.cluster->directory.can_locate() || !parts_.may_read())) {
       // Its answer would be for other ids than are unknown then.
       if (batch->lookup != 0)
         parts_.cluster->locator.cancel_lookup(std::exchange(batch->lookup, 0));
@@ -85,6 +86,8 @@ void LookupService::run_due() {
 
 void LookupService::ask(Batches::iterator batch) {
   const bool is_alone = parts_.cluster == nullptr;
+  batch->ask_ns = parts_.now_ns + kAskAgainNs;
+  if (!parts_.may_read()) return;
   unknown_.clear();
   for (size_t i = 0; i < batch->ids.size(); i++) {
     Whereabouts& found = batch->found[i];
@@ -93,7 +96,6 @@ void LookupService::ask(Batches::iterator batch) {
     found = find_here(batch->ids[i], found, batch->is_use);
     if (is_place_unknown(found)) unknown_.push_back(batch->ids[i]);
   }
-  batch->ask_ns = parts_.now_ns + kAskAgainNs;
   if (is_alone || unknown_.empty() || batch->deadline_ns <= parts_.now_ns) return;
   batch->ask_ns = kForeverNs;
   if (batch->misses_fast) parts_.cluster->driver.peers().probe_paths();

@@ -58,6 +58,7 @@ void Membership::step(uint64_t now_ns) {
   }
   if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
     send_ready();
+  if (stage_ >= Stage::kListing) renew_if_due(now_ns);
   if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
   timer_.fire_by(std::min(holds_inventory_ ? hold_until_ns_ : kForeverNs, save_mark_ns()));
 }
@@ -82,8 +83,7 @@ void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
   connection_++;
   timer_.wake();
-  named_readers_.clear();
-  repeated_readers_.clear();
+  has_wanted_flush_ = false;
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
   pages_sent_ = 0;
@@ -164,16 +164,44 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
   was_admitted_ = true;
   save(record_.store, 0);
   inherited_.erase();
+  renew();
   events_.on_admitted();
 }
 
 void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.removals; }
 
+// ---- the lease ----------------------------------------------------------------------------------
+
+void Membership::allow_stale_reads(bool is_allowed) {
+  parts_.own_lease.set_required(!is_allowed);
+  directory_.set_locates_by_standby(is_allowed);
+}
+
+// A heartbeat wakes the node shortly before or after that time. A step of the wall clock ends a
+// lease early.
+void Membership::renew_if_due(uint64_t now_ns) {
+  constexpr uint64_t kWithoutLeaseNs = 100'000'000;
+  const uint64_t every_ns = parts_.own_lease.runs(now_ns) ? renew_every_ns_ : kWithoutLeaseNs;
+  if (now_ns >= renewed_ns_ + every_ns - (every_ns / 8)) renew();
+  timer_.fire_by(renewed_ns_ + every_ns + (every_ns / 8));
+}
+
+void Membership::renew() {
+  renewed_ns_ = parts_.store.clock().now_ns();
+  send(membership::Renew{parts_.own_lease.now(renewed_ns_)});
+}
+
+void Membership::take(const membership::Renewed& renewed) {
+  if (stage_ < Stage::kListing) return;
+  parts_.own_lease.extend(renewed.sent, renewed.lease_ms);
+  renew_every_ns_ = std::min(to_ns(renewed.lease_ms) / 10, kRenewEveryNsMax);
+}
+
 // ---- flushes ------------------------------------------------------------------------------------
 
 // The leader does not count on the reports of a node that is still listing them.
 void Membership::take(const membership::Flush& flush) {
-  repeat_readers();
+  has_wanted_flush_ = false;
   if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
     return send(membership::Flushed{flush.round});
   }
@@ -191,19 +219,8 @@ void Membership::send_flushed(uint64_t round) {
   directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
 }
 
-void Membership::want_flush(directory::NodeId reader) {
-  if (!is_welcome()) return;
-  if (named_readers_.insert(reader).second) return send(membership::FlushWanted{reader});
-  if (reader != directory::kNoNode) repeated_readers_.insert(reader);
-}
-
-// Such a reader may have answered this round before it read the copy that has gone.
-void Membership::repeat_readers() {
-  named_readers_.clear();
-  for (const directory::NodeId reader : std::exchange(repeated_readers_, {})) {
-    directory_.bundle_until_flush();
-    send(membership::FlushWanted{.reader = reader, .is_repeat = true});
-  }
+void Membership::want_flush() {
+  if (is_welcome() && !std::exchange(has_wanted_flush_, true)) send(membership::FlushWanted{});
 }
 
 // ---- the journal --------------------------------------------------------------------------------
@@ -249,6 +266,8 @@ void Membership::save_drain(Drain drain) {
 void Membership::say_goodbye(bool is_leaving, bool has_lost) {
   save_drain(Drain::kOff);
   is_stopping_ = true;
+  parts_.own_lease.set_end({});
+  parts_.store.close_to_readers();
   save(record_.store, record_.unconfirmed_from);  // with the last mark
   if (!has_lost) save_life(life_, false);
   is_leaving_ = is_leaving;

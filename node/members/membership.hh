@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/members/membership.hh -- the node's side of Topic::kMembers: it joins each leader, answers
-// flushes, and says goodbye. See docs/internals/leader.md.
+// node/members/membership.hh -- the node's side of Topic::kMembers: it joins each leader, renews
+// its lease, and says goodbye. See docs/internals/leader.md.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <set>
 #include <span>
 #include <tuple>
 #include <vector>
@@ -49,13 +48,17 @@ class Membership : private directory::TopicListener {
   // The node may lack kept objects of its last process, as after a crash. Call it before any step.
   void begin_new_life() { life_ = parts_.self.incarnation; }
 
-  // Call it on each tick. It saves the clock, and notices a lost leader or slow storage.
+  // With true, this node's clients need no lease, and a standby may say where an object is.
+  void allow_stale_reads(bool is_allowed);
+
+  // Call it on each tick. It renews the lease, saves the clock, and notices a lost leader or slow
+  // storage.
   void keep_house() { timer_.wake(); }
 
   bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
   bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
-  // No leader has stored it as a member yet, so none can call it absent.
-  bool has_never_joined() const { return record_.store == 0; }
+  bool has_lease() const { return parts_.own_lease.runs(parts_.now_ns); }
+  bool allows_stale_reads() const { return !parts_.own_lease.is_required(); }
   // The node has applied the removals that it had missed.
   bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
   // The leader's clock shows at least this.
@@ -64,7 +67,7 @@ class Membership : private directory::TopicListener {
   // The part of a tombstone that spares the puts of Record::unconfirmed_from.
   directory::Tombstone narrow(directory::Tombstone tombstone) const;
   // See membership::FlushWanted.
-  void want_flush(directory::NodeId reader = directory::kNoNode);
+  void want_flush();
 
   // A drain outlasts a crash, and ends with say_goodbye().
   Drain drain() const { return record_.drain; }
@@ -99,6 +102,7 @@ class Membership : private directory::TopicListener {
   static constexpr uint64_t kHoldInventoryNs = 5'000'000'000;
   // A busy leader names a new mark many times a second.
   static constexpr uint64_t kMarkPauseNs = 1'000'000'000;
+  static constexpr uint64_t kRenewEveryNsMax = 1'000'000'000;
   static constexpr uint64_t kAnswerNs = 5'000'000'000;
 
   enum class Stage : uint8_t { kAway, kGreeting, kOwing, kReviewing, kListing, kAdmitted };
@@ -135,6 +139,7 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Absence& absence);
   void take(const directory::membership::Proceed& proceed);
   void take(const directory::membership::Admitted& admitted);
+  void take(const directory::membership::Renewed& renewed);
   void take(const directory::membership::Flush& flush);
   void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
@@ -146,8 +151,9 @@ class Membership : private directory::TopicListener {
   void step(uint64_t now_ns);
   void greet();
   void send_ready();
+  void renew_if_due(uint64_t now_ns);
+  void renew();
   void send_flushed(uint64_t round);
-  void repeat_readers();
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
@@ -175,9 +181,9 @@ class Membership : private directory::TopicListener {
   uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
   uint64_t told_dropped_ = 0;
-  // Since the last Flush: the readers that a FlushWanted has named, and those of later evictions.
-  std::set<directory::NodeId> named_readers_;
-  std::set<directory::NodeId> repeated_readers_;
+  bool has_wanted_flush_ = false;  // since the last Flush
+  uint64_t renewed_ns_ = 0;        // when the last Renew was sent
+  uint64_t renew_every_ns_ = kRenewEveryNsMax;
 
   bool was_admitted_ = false;  // since the start
   bool had_records_ = false;   // at the start, or objects of a predecessor

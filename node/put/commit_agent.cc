@@ -26,7 +26,6 @@ using replication::Reply;
 CommitAgent::CommitAgent(NodeParts& parts, ClusterParts& cluster, Replication& replication)
     : parts_(parts),
       directory_(cluster.directory),
-      deletes_(cluster.deletes),
       review_(cluster.membership.review()),
       replication_(replication),
       fetches_(parts, cluster.driver, std::bind_front(&CommitAgent::on_fetched, this)) {
@@ -180,8 +179,6 @@ void CommitAgent::take(const commits::Publish& publish) {
   if (is_needless(publish)) staged.drop(put);
   if (const Placement* const copy = staged.find(put)) {
     const bool is_foreign = copy->role == CopyRole::kSecondary;
-    // This node can no longer name who has read the older put by ticket.
-    if (is_foreign) deletes_.on_evicted(put.id);
     const std::optional<Placement> published = staged.publish(put);
     if (published && is_foreign) {
       parts_.cluster->reporter.report_sealed(*published);

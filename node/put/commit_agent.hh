@@ -14,7 +14,6 @@
 #include "directory/commit_messages.hh"
 #include "directory/topic.hh"
 #include "node/base/node_parts.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/members/return_review.hh"
 #include "node/put/staged_fetches.hh"
 #include "node/replicas/pool_host.hh"
@@ -41,7 +40,6 @@ class CommitAgent : private directory::TopicListener {
   // Ends all fetches without a reply.
   void cancel_fetches();
   [[nodiscard]] size_t reads_in_flight() const { return fetches_.reads_in_flight(); }
-  // This node is staging a replica of a hidden put of the id.
   // The node stops, so it ends the stages that it has not confirmed.
   void refuse_fetches();
 
@@ -65,7 +63,6 @@ class CommitAgent : private directory::TopicListener {
 
   NodeParts& parts_;
   directory::DirectoryClient& directory_;
-  DeleteAgent& deletes_;
   ReturnReview& review_;
   Replication& replication_;
   StagedFetches fetches_;

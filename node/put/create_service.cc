@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/parse.hh"
+#include "node/get/pull_driver.hh"
 #include "node/put/put_service.hh"
 #include "node/replicas/replication.hh"
 #include "store/shared/slot.hh"
@@ -54,7 +55,7 @@ void CreateService::start(const Pending& create) {
     return submit(create);
   if (has_rival(spec.id)) return wait(create, Pending::Wait::kRival);
   PutClaims& claims = parts_.cluster->put_claims;
-  if (claims.has_turn(spec.id)) return submit(create);
+  if (claims.has_turn(spec.id, spec.attributes->scope)) return submit(create);
   wait(create, Pending::Wait::kTurn);
   claims.claim({spec.id, spec.data_bytes, spec.metadata_bytes, spec.attributes, create.access},
                {this, create.request, create.deadline_ns, create.misses_fast});
@@ -63,6 +64,11 @@ void CreateService::start(const Pending& create) {
 void CreateService::submit(const Pending& create) {
   const auto outcome = parts_.admission.submit(create.spec, ticket_of(create.request),
                                                parts_.now_ns, create.deadline_ns);
+  // A create that cannot wait must not fail for copies that could be evicted in a moment.
+  if (outcome && !outcome->result && outcome->result.error().code == ErrorCode::kOutOfMemory &&
+      parts_.cluster != nullptr && parts_.cluster->driver.unconfirmed().drop_all()) {
+    return submit(create);
+  }
   outcome ? answer(create, *outcome) : wait(create, Pending::Wait::kRoom);
 }
 

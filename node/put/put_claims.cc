@@ -57,13 +57,14 @@ void PutClaims::claim(turns::Claim claim, const Waiter& waiter) {
   if (earlier.claimant != nullptr) earlier.claimant->on_overtaken(earlier.request, id);
 }
 
-void PutClaims::expect(const ObjectId& id) {
+void PutClaims::expect(const ObjectId& id, ScopeId scope) {
   if (entries_.size() >= turns::kListMax || !parts_.cluster->membership.is_admitted() ||
       parts_.cluster->replication.is_closed()) {
     return;
   }
-  if (entries_.try_emplace(id, Entry{.claim = {.id = id, .is_expected = true}}).second)
-    queue_.push_back(id);
+  const turns::Claim claim{
+      .id = id, .attributes = AttributesRef(Attributes{.scope = scope}), .is_expected = true};
+  if (entries_.try_emplace(id, Entry{.claim = claim}).second) queue_.push_back(id);
 }
 
 void PutClaims::cancel(const ObjectId& id) {
@@ -78,10 +79,11 @@ bool PutClaims::is_awaited(const ObjectId& id) const {
   return found != entries_.end() && found->second.waiter.claimant != nullptr;
 }
 
-bool PutClaims::has_turn(const ObjectId& id) const {
+bool PutClaims::has_turn(const ObjectId& id, ScopeId scope) const {
   const auto found = entries_.empty() ? entries_.end() : entries_.find(id);
   return found != entries_.end() && found->second.stage == Stage::kGranted &&
-         parts_.now_ns < found->second.due_ns && directory_.has_leader();
+         parts_.now_ns < found->second.due_ns && found->second.covers(scope) &&
+         directory_.has_leader();
 }
 
 bool PutClaims::use_turn(const ObjectId& id) {
@@ -139,6 +141,7 @@ void PutClaims::send_claims() {
     bytes += kClaimBytesMax + encoded_bytes(entry->claim.attributes);
     if (bytes > directory::kTopicMessageBytesMax) break;
     entry->stage = Stage::kSent;
+    entry->sent_scope = entry->claim.attributes->scope;
     batch.claims.push_back(entry->claim);
     in_flight_.push_back(entry->claim.id);
   }
@@ -236,7 +239,8 @@ void PutClaims::grant(Entry& entry) {
   const ObjectId id = entry.claim.id;
   entry.is_newer = false;
   const bool is_late = parts_.now_ns - sent_ns_ >= turns::kGrantNs || !directory_.has_leader();
-  if (is_late && entry.waiter.claimant != nullptr) {
+  if ((is_late || !entry.covers(entry.claim.attributes->scope)) &&
+      entry.waiter.claimant != nullptr) {
     mail_.add(turns::Ended{{id}});
     has_mail_ = is_mail_urgent_ = true;
     return pause(entry);

@@ -58,12 +58,12 @@ class PutClaims : private directory::TopicListener {
   // One of the claimant's functions follows, never from inside this call, unless it is cancelled.
   void claim(directory::turns::Claim claim, const Waiter& waiter);
   // Claims the name for a put that a reader expects, so that its seal needs no round trip.
-  void expect(const ObjectId& id);
+  void expect(const ObjectId& id, ScopeId scope);
   // The waiter is not called.
   void cancel(const ObjectId& id);
   [[nodiscard]] bool is_awaited(const ObjectId& id) const;
-  // A put of the name may be sealed now.
-  [[nodiscard]] bool has_turn(const ObjectId& id) const;
+  // A put of the name into that scope may be sealed now.
+  [[nodiscard]] bool has_turn(const ObjectId& id, ScopeId scope) const;
 
   // Ends the turn under which a put was just sealed. True: the name had a lost put.
   bool use_turn(const ObjectId& id);
@@ -86,12 +86,18 @@ class PutClaims : private directory::TopicListener {
   enum class Stage : uint8_t { kQueued, kSent, kPaused, kGranted };
 
   struct Entry {
+    // If this node dies in its turn, the end of the claim's scope ends the loss of the name.
+    [[nodiscard]] bool covers(ScopeId scope) const {
+      return sent_scope == kNoScope || sent_scope == scope;
+    }
+
     directory::turns::Claim claim{};
     Waiter waiter{};
     uint64_t began_ns = 0;
     uint64_t due_ns = 0;  // kPaused: it is queued again; kGranted: the turn is given back
     Verdict last{};       // kGranted: none has come
     Stage stage = Stage::kQueued;
+    ScopeId sent_scope = kNoScope;  // of the claim that the leader has
     uint8_t pauses = 0;
     bool is_newer = false;  // its waiter came after the claim was sent
   };

@@ -40,7 +40,7 @@ void PutService::add(const FilledPut& filled) {
   if (!object || object->creator != filled.request.session) return seal(filled, false);
   const Placement& put = object->placement;
   PutClaims& claims = parts_.cluster->put_claims;
-  if (claims.has_turn(put.id)) return seal_in_turn(filled, put.id);
+  if (claims.has_turn(put.id, put.attributes->scope)) return seal_in_turn(filled, put.id);
   claims.claim({put.id, put.data_bytes, put.metadata_bytes, put.attributes, filled.access},
                {this, filled.request, filled.deadline_ns, filled.terms.misses_fast()});
   take_claiming(put.id);

@@ -121,7 +121,7 @@ void RangeJob::advance(const LaneShares& shares) {
   }
   advancing_.clear();
   locator_.advance(sources_.now_ns);
-  if (watches_directory() && !sources_.cluster->directory.connected() &&
+  if (watches_directory() && !sources_.cluster->directory.can_locate() &&
       !sources_.peers->failed_paths().may_be_restarting(0, sources_.now_ns)) {
     end_lookups();
   }
@@ -175,6 +175,10 @@ void RangeJob::look_here(uint32_t index) {
   RangeTask& task = entry.task;
   NodeParts& parts = sources_.parts;
   const ObjectId& id = task.id();
+  if (!parts.may_read()) {
+    task.note_failure(RangeVerdict::kNoLease);
+    return close(entry);
+  }
   if (const auto local = parts.store.look_up(id)) {
     if (local->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
     if (local->sealed) return copy_from_memory(index, *parts.store.find_sealed(id));
@@ -549,9 +553,10 @@ void RangeJob::note_uses(uint64_t batch, const Uses& later, Uses* deferred) {
 bool RangeJob::is_miss(const Entry& entry, const session::RangeResult& result) const {
   using enum RangeVerdict;
   const directory::Answer& located = entry.located;
+  if (result.verdict == kNoLease) return true;
   bool is_away = false;
   if (result.verdict == kNoDirectory) {
-    is_away = entry.is_located || !sources_.cluster->directory.connected();
+    is_away = entry.is_located || !sources_.cluster->directory.can_locate();
   } else if (result.verdict == kSilent) {
     is_away = located.status == directory::LookupStatus::kSilent;
   } else if (result.verdict == kUnreachable || result.verdict == kStalled) {

@@ -152,7 +152,6 @@ bool NodeStop::erase_secured(size_t count_max) {
     needs_sync = needs_sync || parts_.find_record(id) != nullptr;
     parts_.store.withdraw(id);
     if (parts_.find_record(id) != nullptr) parts_.storage->drop_record(id);
-    objects_.deletes.on_evicted(id);
     parts_.admission.wake();
   }
   has_erased_record_ = has_erased_record_ || needs_sync;

@@ -9,7 +9,6 @@
 
 #include "base/loop/timer_queue.hh"
 #include "node/base/node_parts.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/members/membership.hh"
 #include "node/replicas/drainer.hh"
 #include "store/store_listener.hh"

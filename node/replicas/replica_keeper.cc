@@ -9,7 +9,6 @@
 
 #include "base/log.hh"
 #include "node/base/location_reporter.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/get/get_service.hh"
 #include "node/replicas/replication.hh"
 #include "store/object_entry.hh"
@@ -64,8 +63,6 @@ void ReplicaKeeper::on_order(const replication::Order& order) {
     const bool is_here = info && parts_.held_origin(order.id) == order.origin;
     const Reply outcome = release(order);
     if (outcome == Reply::kDone) {
-      // This node can no longer name the nodes that have read the object by ticket.
-      parts_.cluster->deletes.on_evicted(order.id);
       link_.giver().on_released(order.id, is_here ? extent_bytes(info->placement) : 0);
     }
     reply(order, outcome);

@@ -17,7 +17,6 @@
 #include "directory/client/directory_client.hh"
 #include "node/base/config.hh"
 #include "node/base/node_parts.hh"
-#include "node/delete/delete_agent.hh"
 #include "node/members/membership.hh"
 #include "node/put/commit_agent.hh"
 #include "node/replicas/drainer.hh"

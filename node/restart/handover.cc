@@ -168,6 +168,24 @@ void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& o
   out.add(guests);
 }
 
+void save_lease(const NodeParts& parts, ManifestFile& out) {
+  constexpr size_t kNodesMax = 8192;
+  manifest::Lease lease{parts.own_lease.end()};
+  for (const directory::NodeId node : parts.cluster->directory.absent()) {
+    lease.absent.push_back(node);
+    if (lease.absent.size() == kNodesMax) out.add(std::exchange(lease, {lease.end}));
+  }
+  out.add(lease);
+}
+
+void adopt_lease(NodeParts& parts, const Inheritance& inheritance) {
+  for (const manifest::Lease& lease : inheritance.reader().all<manifest::Lease>()) {
+    for (const directory::NodeId node : lease.absent)
+      parts.cluster->directory.set_absent(node, true);
+    parts.own_lease.set_end(lease.end);
+  }
+}
+
 SavedStore Handover::save_node(ManifestFile& out) {
   const SavedStore saved = save_store(out);
   table_.end_handover();

@@ -18,6 +18,7 @@
 #include "base/byte_codec.hh"
 #include "base/fields.hh"
 #include "base/protocol.hh"
+#include "directory/lease_time.hh"
 #include "directory/scope_record.hh"
 #include "store/succession.hh"
 
@@ -178,6 +179,14 @@ struct Connection {
   static auto fields(auto& m) { return std::tie(m.socket); }
 };
 
+// The node's lease, and some of the members that it must not read from.
+struct Lease {
+  directory::LeaseTime end{};
+  std::vector<uint32_t> absent{};
+
+  static auto fields(auto& m) { return std::tie(m.end, m.absent); }
+};
+
 // Some of the objects that the node holds for the pool.
 struct Guests {
   std::vector<uint32_t> slots{};
@@ -195,7 +204,7 @@ struct Addresses {
 };
 
 using Message = std::variant<Settings, Daemon, Session, Request, CallId, Scope, ScopeUse, Buffer,
-                             LossSocket, Connection, Guests, Addresses>;
+                             LossSocket, Connection, Guests, Addresses, Lease>;
 
 // The bytes are the magic, kProtocol as u64, and frames: a kind as u32, the length as u32, a
 // checksum as u64, and the body. Each checksum covers all that came before. The first 16 bytes

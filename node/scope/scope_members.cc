@@ -114,7 +114,9 @@ void ScopeMembers::end_session(SessionId session) {
 // An open holds the scope from its first message on.
 void ScopeMembers::begin(Change change) {
   change.number = table_.ask(change.asked);
-  change.deadline_ns = parts_.now_ns + Lifetimes::kAnswerNs;
+  // An end waits for the silent holders of the scope's objects.
+  change.deadline_ns =
+      parts_.now_ns + (is_scope_open(change.asked) ? Lifetimes::kAnswerNs : kWriteTimeoutNs);
   if (is_scope_open(change.asked)) {
     parts_.lifetimes->uses().change(change.asked.id, [](auto& use) { use.holds++; });
   }
@@ -126,7 +128,7 @@ void ScopeMembers::advance() {
   drop_changes([this](Change& change) { return advance(change); });
   if (changes_.empty()) return timer_.cancel();
   timer_.watch();  // for the answers of the leader and of the journal
-  timer_.fire_by(changes_.front().deadline_ns);
+  timer_.fire_by(std::ranges::min_element(changes_, {}, &Change::deadline_ns)->deadline_ns);
 }
 
 bool ScopeMembers::advance(Change& change) {

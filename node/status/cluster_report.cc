@@ -374,6 +374,8 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"directories", json_of(objects.directory.replicas())},
        {"has_leader", objects.directory.has_leader()},
        {"admitted", objects.membership.is_admitted()},
+       {"has_lease", objects.membership.has_lease()},
+       {"stale_reads", objects.membership.allows_stale_reads()},
        {"leader", leader_json(objects.directory)},
        {"leader_trouble", leader_trouble_json(objects.directory)},
        {"leader_figures", json_of(health.figures)},

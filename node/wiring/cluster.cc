@@ -175,6 +175,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.pool = config.pool;
   options.seed = random_number();
   options.unconfirmed = config.unconfirmed;
+  options.allows_stale_reads = config.allows_stale_reads;
   options.directory.addresses = own.directories;
   // The fabric ends a handshake that is silent or too long, and knows why.
   options.directory.link.connect_timeout_ms =

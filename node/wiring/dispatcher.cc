@@ -67,6 +67,8 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
                         uint64_t now_ns) {
   set_time(now_ns);
   const RequestId request{caller.session, tag};
+  if (!parts_.may_read() && gate_.keep(caller, tag, operation)) [[unlikely]]
+    return;
   // Gets come by the thousand and need neither the checks below nor the closures of `route`.
   if (const auto* const get = std::get_if<op::Get>(&operation)) return gets_.get(request, *get);
   if (caller.read_only && needs_write_access(operation)) {
@@ -123,6 +125,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
 
 void Dispatcher::end_session(SessionId session) {
   std::erase_if(stats_, [&](const PendingStat& stat) { return stat.request.session == session; });
+  gate_.end_session(session);
   prefetcher_.end_session(session);
   gets_.end_session(session);
   lookups_.end_session(session);
@@ -153,7 +156,7 @@ void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
   if (parts_.ranges != nullptr) parts_.ranges->cancel(target);
   if (gets_.cancel(target) || creates_.cancel(target) || lookups_.cancel(target) ||
-      (scoped_ && scoped_->cancel(target))) {
+      (scoped_ && scoped_->cancel(target)) || gate_.cancel(target)) {
     return parts_.answer(target, Outcome::kCancelled);
   }
   puts_.cancel(target);

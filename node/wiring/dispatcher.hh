@@ -18,16 +18,9 @@
 #include "node/put/put_service.hh"
 #include "node/put/scoped_puts.hh"
 #include "node/replicas/drain_service.hh"
+#include "node/wiring/lease_gate.hh"
 
 namespace obj {
-
-struct Caller {
-  SessionId session;
-  bool read_only;
-  std::span<const std::byte> staging;  // the session's staging blocks, which the client can write
-  const SharedLanes* range_lanes = nullptr;
-  Access access{};
-};
 
 // Owns the services, and itself answers the requests that need none, such as stat, unpin and spill.
 // No I/O and no clock.
@@ -102,6 +95,9 @@ class Dispatcher {
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{parts_};
   LookupService lookups_{parts_};
+  LeaseGate gate_{parts_, [this](const Caller& caller, uint32_t tag, const Operation& operation) {
+                    handle(caller, tag, operation, parts_.now_ns);
+                  }};
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

@@ -20,6 +20,7 @@ NodeCore::NodeCore(const Setup& setup)
   parts_.puts.set_origin_of(std::bind_front(&NodeCore::origin_of, this));
   store_.mover().set_workers(parts_.workers, [this] { admission_.wake(); });
   store_.clock() = setup.clock;
+  parts_.own_lease.attach(store_.control_header().lease, setup.machine.wall_ns);
   if (setup.journal != nullptr)
     parts_.saved_clock.attach(*setup.journal, setup.machine, store_.clock());
   parts_.ranges = &ranges_;

@@ -38,6 +38,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                        [this] {
                          direct_rules_.on_welcome();
                          deletes_.on_welcome();
+                         driver_.unconfirmed().drop_all();
                        },
                    .on_admitted = [this] { replication_.on_admitted(); },
                    .on_flush = [this] { locator_.holders().subscribe_all(); },
@@ -60,7 +61,7 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.locate(id, located, now_ns_);
                 }),
-      reporter_(parts, directory_, deletes_,
+      reporter_(parts, directory_,
                 [this](const Placement& placement, uint32_t origin) {
                   direct_rules_.on_outside(placement, origin);
                 }),
@@ -76,7 +77,9 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
       records_(parts, &claims_, &replaced_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      replication_(parts, *this, options.failure_domain, options.pool, options.seed) {}
+      replication_(parts, *this, options.failure_domain, options.pool, options.seed) {
+  membership_.allow_stale_reads(options.allows_stale_reads);
+}
 
 LossWatch::Events RemoteObjects::loss_events() {
   return {.on_changed =
@@ -99,7 +102,6 @@ void RemoteObjects::keep_house(uint64_t now_ns) {
   membership_.keep_house();
   direct_rules_.keep_house();
   hints_.keep_house(now_ns);
-  deletes_.keep_house(now_ns);
   losses_.health().check(replication_.summary().under_replicated, now_ns);
   const Ledger& ledger = parts_.store.ledger();
   directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,

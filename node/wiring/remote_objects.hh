@@ -88,6 +88,7 @@ struct RemoteOptions {
   PullOptions pull;
   directory::DirectoryClientOptions directory;
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
+  bool allows_stale_reads = false;
   uint32_t warm_connections = 0;  // see WarmUp
   uint64_t seed = 0;              // random and secret
   std::string failure_domain;
@@ -149,9 +150,11 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   }
   void on_acknowledged(std::span<const directory::CopyReport> reports) override {
     direct_rules_.on_acknowledged(reports);
+    driver_.unconfirmed().on_acknowledged(reports);
   }
   void on_hidden(const ObjectId& id, const directory::Copy& copy) override {
     direct_rules_.on_hidden(id, copy);
+    driver_.unconfirmed().on_hidden(id, copy);
   }
   void on_absent(directory::NodeId node) override { direct_rules_.revoke(node); }
 

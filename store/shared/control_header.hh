@@ -11,6 +11,7 @@
 #include <type_traits>
 
 #include "base/protocol.hh"
+#include "store/shared/lease_end.hh"
 #include "store/shared/lifeline.hh"
 
 namespace obj {
@@ -47,6 +48,7 @@ struct ControlHeader {
   // Not held: the daemon is gone, and what the table shows with it. On the line above, which the
   // release of each view reads anyway.
   Lifeline lifeline;  // 136
+  LeaseEnd lease;     // 176 on x86-64, where it shares that line
 
   // 1, before the lifeline is dropped: a successor serves the same sessions, with a new table.
   alignas(64) std::atomic<uint32_t> is_handed_over;  // 192

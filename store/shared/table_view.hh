@@ -49,6 +49,9 @@ class TableView {
   // False: the daemon that wrote the table is gone, and another one may have other objects.
   bool is_served() const { return header_->lifeline.is_held(); }
 
+  // The same, and no delete or replace can have passed this node by. Ask before each read.
+  bool may_be_read() const { return is_served() && header_->lease.allows_reads(); }
+
   // Whether that daemon, or its successor, still serves the sessions. Another thread may map the
   // successor's table here between two loads, hence the third.
   bool has_daemon() const {

@@ -2,7 +2,7 @@
 """The promises of docs/lifetimes.md, checked against the calls of real clients.
 
 The methods named exception_N are the only exemptions, and are numbered as on that page. No test
-here deletes a name that it replaces, or wipes a directory's disk, so 2 and 5 do not apply.
+here allows stale reads, stops a clock or wipes a directory's disk, so 1, 2 and 5 do not apply.
 
 A busy machine cuts nodes off too. The planned faults therefore excuse nothing: a node counts as cut
 off only from its last call that the leader answered before it lost a directory, to the next one.
@@ -170,8 +170,7 @@ class Promises:
         elif put.error and not put.is_unknown:
             yield Violation(UNSEEN, get.name, f"{get}\n    of {put}")
         elif (later := self.successor(put)) and later.end < get.begin:
-            if not self.exception_1(put, later, get):
-                yield Violation(REPLACED, get.name, f"{get}\n    after {later}")
+            yield Violation(REPLACED, get.name, f"{get}\n    after {later}")
 
     def check_no_gap(self, get):
         """A node that is cut off, or whose leader has lost the holders, knows no better."""
@@ -245,13 +244,6 @@ class Promises:
 
     # ---- the exceptions
 
-    def exception_1(self, put, removal, get):
-        """The reader's node has been cut off since the removal, and has not found it on disk."""
-        if put.node == get.node and get.node in self.killed(removal.end, get.begin):
-            return False
-        return any(begin <= removal.end and get.begin <= end
-                   for begin, end in self.absences[get.node])
-
     def exception_3(self, job, time):
         """The job's node was silent for the loss timeout and the grace period; others were not."""
         for begin, end in self.absences[job.node]:
@@ -311,8 +303,8 @@ class Promises:
         if not (put.is_ok or put.is_refused):
             return None
         return next((removal for removal in self.removals_of(put)
-                     if removal.is_ok and put.end <= removal.begin and removal.end <= call.begin
-                     and not self.exception_1(put, removal, call)), None)
+                     if removal.is_ok and put.end <= removal.begin and removal.end <= call.begin),
+                    None)
 
     def is_on_node(self, put: Call, get: Call) -> bool:
         """Then the get needs no other node, and has no reason to fail. A replica may move."""
@@ -325,10 +317,7 @@ class Promises:
             return get.error in NO_OBJECT and not self.exception_4(put, get)
         # A put is read while it awaits its replicas, and may have the name by exception 4.
         other = self.by_number[get.read]
-        if get.begin < other.end and self.exception_4(put, other):
-            return False
-        return not any(begin <= put.end and get.begin <= end  # exception 1
-                       for begin, end in self.absences[get.node])
+        return not (get.begin < other.end and self.exception_4(put, other))
 
     def killed(self, begin, end):
         return {node for since, until, node in self.history.kills if since < end and begin < until}

@@ -83,17 +83,15 @@ TEST(GoldenMessages, deletes) {
       request,
       "0040000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
       "0000001500030000000000000001000500e9030000010600000001");
-  to_leader.expect(deletes::Reader{{kId, 1}, 2, 3},
-                   "0122001800a1a2000000000000000000000000000001000000000000000200000003000000");
-  to_leader.expect(deletes::Applied{2, true}, "0205000200000001");
+  to_leader.expect(deletes::Applied{2, true}, "0105000200000001");
   to_leader.expect(
       deletes::ReplaceEnded{request, {{kId, 5}}, true},
-      "035f0040000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "025f0040000100000000000000a1a200000000000000000000000000000400000000000000090000"
       "00000000001500030000000000000001000500e90300000106000000011a001800a1a20000000000"
       "000000000000000000050000000000000001");
   to_leader.expect(
       deletes::RequestRun{request, {kId}, {7}, {8}},
-      "04640040000100000000000000a1a200000000000000000000000000000400000000000000090000"
+      "03640040000100000000000000a1a200000000000000000000000000000400000000000000090000"
       "00000000001500030000000000000001000500e90300000106000000010100a1a200000000000000"
       "0000000000000001000700000000000000010008000000");
   EXPECT_EQ(to_leader.missing(), 0U);
@@ -141,7 +139,7 @@ TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
       if (is_odd(29)) request.own.deleter = kLimitedUser;
       request.is_repeat = is_odd(31);
       requests.add(request);
-      if (is_odd(37)) requests.add(deletes::Reader{{id, at}, 2, 3});
+      if (is_odd(37)) requests.add(deletes::Applied{2, true});
       directory::FreeOrder order{directory::Tombstone::of_put(id, at, at + 1)};
       if (is_odd(7)) order.tombstone.from = 0;
       order.tombstone.is_staged = is_odd(11);
@@ -173,7 +171,7 @@ TEST(GoldenMessages, members_to_the_leader) {
              "010600000000000000");
   all.expect(members::Ready{true, true}, "0102000101");
   all.expect(members::Flushed{1}, "0208000100000000000000");
-  all.expect(members::FlushWanted{2, true}, "0305000200000001");
+  all.expect(members::FlushWanted{}, "030000");
   all.expect(members::Goodbye{true, true}, "0402000101");
   all.expect(members::Forget{1, 2}, "050c00010000000000000002000000");
   all.expect(members::Confirm{1, {{kId, 2}}, true},
@@ -182,6 +180,7 @@ TEST(GoldenMessages, members_to_the_leader) {
              "073a0001000500020000000101002d00a1a200000000000000000000000000000300000000000000"
              "000000000000000003000000000000000000000000");
   all.expect(members::Restarting{1}, "08040001000000");
+  all.expect(members::Renew{{1, 2}}, "091200100001000000000000000200000000000000");
   EXPECT_EQ(all.missing(), 0U);
 }
 
@@ -198,6 +197,7 @@ TEST(GoldenMessages, members_from_the_leader) {
              "060900010000000000000003");
   all.expect(members::Confirmed{3, {1, 0}}, "070c00030000000000000002000100");
   all.expect(members::More{}, "080000");
+  all.expect(members::Renewed{{1, 2}, 1000}, "0c1600100001000000000000000200000000000000e8030000");
   all.expect(members::Owed{1}, "0908000100000000000000");
   all.expect(members::Restarting{1}, "0a040001000000");
   all.expect(members::Stored{{3, 4, 5}},

@@ -37,9 +37,9 @@ TEST(PeerWire, golden_bytes_of_each_message) {
   expect_golden(UseNotice{{{id_number(1), true}}},
                 "041500010011000100000000000000000000000000000001");
   expect_golden(Pushed{7, true}, "010900070000000000000001");
-  expect_golden(HolderQuery{7, 3, {id_number(1)}, true},
-                "0222000700000000000000030000000100010000000000000000000000000000"
-                "0001000000");
+  expect_golden(HolderQuery{.tag = 7, .ids = {id_number(1)}, .wants_bytes = true, .scope = 3},
+                "0226000700000000000000010001000000000000000000000000000000"
+                "010000000300000000000000");
   expect_golden(Unpark{{id_number(1)}}, "071200010001000000000000000000000000000000");
   expect_golden(AheadQuery{id_number(1)}, "05100001000000000000000000000000000000");
   expect_golden(AheadAnswer{2, std::string(16, 'a')},
@@ -54,8 +54,8 @@ TEST(PeerWire, golden_bytes_of_each_message) {
 }
 
 TEST(PeerWire, the_answer_to_the_longest_query_fits_into_a_message) {
-  EXPECT_TRUE(is_accepted(HolderQuery{1, 3, std::vector<ObjectId>(kQueryIdsMax)}));
-  EXPECT_FALSE(is_accepted(HolderQuery{1, 3, std::vector<ObjectId>(kQueryIdsMax + 1)}));
+  EXPECT_TRUE(is_accepted(HolderQuery{1, std::vector<ObjectId>(kQueryIdsMax)}));
+  EXPECT_FALSE(is_accepted(HolderQuery{1, std::vector<ObjectId>(kQueryIdsMax + 1)}));
   const HolderAnswer::Entry entry{id_number(1), sealed_copy()};
   const HolderAnswer answer{.entries = std::vector(kQueryIdsMax, entry)};
   EXPECT_LE(encode(answer).size() + kQueryIdsMax * kAttributesBytesMax,

@@ -41,23 +41,6 @@ class Exceptions {
 
   // ---- the exceptions
 
-  // The reader's node has been cut off from the leader ever since the removal. That does not cover
-  // a record that it found at a start since then: it knows that it may have missed removals.
-  // Or it is cut off now, and fetches from a holder that has been ever since.
-  bool exception_1(const Call& put, const Call& removal, const Call& get) const {
-    const Holders holders = put.holders_at(removal.end);
-    const auto may_serve = [&](uint32_t node) {
-      const bool had_record = (holders.stored & only(node)) != 0;
-      return is_cut_off(node, removal.end, get.begin) &&
-             !(had_record && has_restarted(node, removal.end, get.begin));
-    };
-    // Its lookups go to a directory that is cut off with it.
-    const bool is_stale_lookup = get.is_by_directory && was_absent(get.node, get.end, get.end);
-    return is_stale_lookup || may_serve(get.node) ||
-           (was_absent(get.node, get.begin, get.begin) &&
-            std::ranges::any_of(nodes_in(holders.nodes | put.readers), may_serve));
-  }
-
   // All holders of `old` were lost while `put` was decided.
   bool exception_4(const Call& old, const Call& put) const {
     return (put.is_plain() || put.is_conditional) && are_holders_lost(old, put.begin, put.end);
@@ -169,20 +152,8 @@ class Exceptions {
   bool any_absence(uint32_t node, Predicate predicate) const {
     return std::ranges::any_of(history_.absences.at(node), predicate);
   }
-  bool is_cut_off(uint32_t node, Time from, Time to) const {
-    return any_absence(node, [&](const Absence& each) {
-      return each.has_cause && std::min(each.begin, each.cut_at) <= from && to <= each.end;
-    });
-  }
-  bool was_absent(uint32_t node, Time from, Time to) const {
-    return any_absence(node,
-                       [&](const Absence& each) { return each.begin <= to && from <= each.end; });
-  }
   static bool has_between(const std::vector<Time>& times, Time from, Time to) {
     return std::ranges::any_of(times, [&](Time time) { return from <= time && time <= to; });
-  }
-  bool has_restarted(uint32_t node, Time from, Time to) const {
-    return has_between(history_.starts.at(node), from, to);
   }
   bool is_wiped(Time from, Time to) const { return has_between(history_.wipes, from, to); }
   Time last_recovery(Time before) const {

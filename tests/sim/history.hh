@@ -103,9 +103,9 @@ struct Call {
   std::optional<uint64_t> after{};
   bool is_follower = false;  // it has no timeout, and its client then waits for the next version
   uint32_t ticket = 0;
-  bool is_expected = false;      // OBJ_GET_EXPECTED
-  bool is_by_directory = false;  // of a lookup: its node has not answered it alone
+  bool is_expected = false;  // OBJ_GET_EXPECTED
   bool is_in_multi_get = false;
+  bool is_hit = false;             // its daemon had no part in it
   bool must_find = false;          // the cluster has recovered, and the get has plenty of time
   bool is_called_absent = false;   // it was told in time that no node has the object
   std::optional<uint32_t> read{};  // the put whose bytes or version it got
@@ -131,7 +131,6 @@ struct Absence {
   Time begin = 0;
   Time end = kNever;
   bool has_cause = false;  // a fault stood between the two, or the node was dead
-  Time cut_at = kNever;    // when that fault began, if that was before either side had noticed
 };
 
 // A node was killed, or has stopped.
@@ -208,6 +207,7 @@ inline std::string options_text(const Call& call) {
   }
   if (call.misses_fast) text += ", miss_fast";
   if (call.is_in_multi_get) text += ", in a multi-get";
+  if (call.is_hit) text += ", from the table";
   if (call.after) text += ", newer than " + std::to_string(*call.after);
   if (call.is_follower) text += ", of a follower";
   if (call.based_on) text += ", built on #" + std::to_string(*call.based_on);

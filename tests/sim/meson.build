@@ -20,6 +20,7 @@ gtest_programs += {
     'whole_gaps',
     'whole_hints',
     'whole_kept',
+    'whole_leases',
     'whole_limit',
     'whole_members',
     'whole_moves',

@@ -194,7 +194,7 @@ class Promises : private Exceptions {
       // The end of a scope waits until the objects are freed, and not for the reports of that.
       if (removal->kind == Call::Kind::kEndScope && read.kind == Call::Kind::kLookup) continue;
       if (read.kind == Call::Kind::kLookup && awaits_report(put, *removal, read)) continue;
-      if (exception_1(put, *removal, read) || exception_5(put, *removal, read)) {
+      if (exception_5(put, *removal, read)) {
         continue;
       }
       return report(removal->kind == Call::Kind::kPut ? "nothing replaced is read again"

@@ -267,13 +267,10 @@ TEST_F(Checker, rejects_a_drain_that_leaves_an_only_copy) {
   EXPECT_EQ(broken(), Broken{"a drained node has no only copy"});
 }
 
-TEST_F(Checker, exception_1_ends_when_the_node_has_joined) {
+TEST_F(Checker, rejects_an_old_value_on_a_node_that_is_cut_off) {
   const Call& old = replace(3);
-  Absence& absence = cut_off(3);
+  cut_off(3);
   replace();
-  get(&old, 3);
-  absence.end = later();
-  EXPECT_EQ(broken(), Broken{});
   get(&old, 3);
   EXPECT_EQ(broken(), Broken{kReplaced});
 }

@@ -83,6 +83,7 @@ class RandomClients {
   }
 
   void read(uint32_t node, uint32_t name) {
+    site_.hit(node, name);
     if (!site_.takes_calls(node)) return;
     const int32_t timeout_ms = dice_.chance(40) ? 100 : kTimeoutMs;
     if (dice_.chance(6)) return get_several(node, name, timeout_ms);
@@ -286,6 +287,7 @@ class RandomClients {
     if (!is_working || !call.is_ok() || call.is_read() || call.kind == Call::Kind::kDrain) return;
     if (call.kind == Call::Kind::kEndScope) return read_all_over(call.job);
     if (call.kind == Call::Kind::kDelete || call.attributes.is_replacing) {
+      for (const uint32_t node : nodes_in(site_.living())) site_.hit(node, call.name);
       for (uint32_t reads = dice_.below(4); reads > 0; reads--) read(any_node(), call.name);
       if (dice_.chance(25)) write(any_node(), call.name);
     }

@@ -71,6 +71,23 @@ class RecordedCalls {
                       .hints = {call.ticket, if_exists, call.is_expected}};
     return begin(call, {.request = get});
   }
+  // Null: it has missed, which is not recorded. The caller sets the call's end.
+  Call* hit(uint32_t number, uint32_t name) {
+    WholeNode& node = cluster_.node(number);
+    const std::optional<Placement> found = node.hit(whole_id(name), cluster_.now_ns());
+    if (!found) return nullptr;
+    Call& get =
+        history_.calls.emplace_back(Call{.kind = Call::Kind::kGet,
+                                         .number = static_cast<uint32_t>(history_.calls.size()),
+                                         .node = number,
+                                         .name = name,
+                                         .begin = now_(),
+                                         .outcome = session::Outcome::kOk,
+                                         .version = found->version,
+                                         .is_hit = true});
+    take_bytes(node.bytes(*found), get);
+    return &get;
+  }
   void get_newer(Call call, int32_t timeout_ms) {
     op::GetNewer get{whole_id(call.name), call.after.value(), timeout_ms};
     if (call.kind == Call::Kind::kGet) get.pin_cell = static_cast<uint32_t>(history_.calls.size());
@@ -270,7 +287,6 @@ class RecordedCalls {
                         answer->completion.effect == session::Effect::kUnknown;
     } else if (call.after) {
       call.version = answer->completion.version();
-      call.is_by_directory = !node.holds(whole_id(call.name));
     } else if (call.kind == Call::Kind::kLookup) {
       take_version(node.clients.results.at({open.session, open.tag}), call);
     } else if (open.range) {
@@ -302,7 +318,6 @@ class RecordedCalls {
     session::VersionedPresence found;
     std::memcpy(static_cast<void*>(&found), result.data(), sizeof found);
     lookup.version = found.version;
-    lookup.is_by_directory = found.presence.place >= session::Place::kRemoteMemory;
     lookup.is_called_absent = found.presence.place == session::Place::kNowhere;
     if (found.presence.place == session::Place::kLost) lookup.outcome = session::Outcome::kLost;
   }

@@ -99,6 +99,15 @@ class RecordedCluster {
   bool takes_calls(uint32_t node) const {
     return runs(node) && !nodes_.at(node).restart && !nodes_.at(node).is_stopping;
   }
+  // A get that libobj answers from the table, also while the daemon is frozen.
+  void hit(uint32_t node, uint32_t name) {
+    if (!cluster.has(node) || nodes_.at(node).restart || nodes_.at(node).is_stopping) return;
+    if (Call* const get = calls.hit(node, name)) {
+      observe();
+      get->end = now();
+      finish(*get);
+    }
+  }
   bool have_all_joined() const {
     return std::ranges::all_of(nodes_, [this](const auto& each) {
       return (gone() & only(each.first)) != 0 ||
@@ -236,9 +245,8 @@ class RecordedCluster {
     bool is_lost = false;   // the same
     Time disturbed_at = 0;
     std::map<uint32_t, Time> link_disturbed_at;  // by directory, which may lead next
-    Time disturbed_since = kNever;
-    Time quiet_since = 0;  // it has joined, and nothing delays its messages
-    Time silent_for = 0;   // while the leader heard more than half of the members
+    Time quiet_since = 0;                        // it has joined, and nothing delays its messages
+    Time silent_for = 0;  // while the leader heard more than half of the members
   };
   struct Memory {
     FakeGauge gauge;
@@ -585,8 +593,7 @@ class RecordedCluster {
         absences.back().end = now();
         node.has_left = false;
       }
-      if (!has_joined && node.has_joined)
-        absences.push_back({.begin = now(), .cut_at = node.disturbed_since});
+      if (!has_joined && node.has_joined) absences.push_back({.begin = now()});
       node.has_joined = has_joined;
       const bool is_quiet = !is_disturbed(number, leading);
       if (!is_quiet) node.disturbed_at = now();
@@ -595,7 +602,6 @@ class RecordedCluster {
       }
       if (leading)
         node.disturbed_at = std::max(node.disturbed_at, node.link_disturbed_at[*leading]);
-      node.disturbed_since = is_quiet ? kNever : std::min(node.disturbed_since, now());
       if (!is_quiet || !has_joined) node.quiet_since = now();
       if (!has_joined && now() < node.disturbed_at + kDetection) absences.back().has_cause = true;
     }

@@ -444,8 +444,10 @@ class WholeBroadcastWithTwoDirectories : public WholeBroadcast {
   WholeBroadcastWithTwoDirectories() : WholeBroadcast(2) {}
 };
 
-TEST_F(WholeBroadcastWithTwoDirectories, the_second_directory_repairs_the_tree) {
+TEST_F(WholeBroadcastWithTwoDirectories, the_second_directory_repairs_the_tree_for_stale_reads) {
   start_chain();
+  for (uint32_t number = kHolder; number <= kLast; number++)
+    cluster_.node(number).objects.membership.allow_stale_reads(true);
   cluster_.kill_directory(0);
   cluster_.kill_node(kMiddle);
   gets_.erase(kMiddle);

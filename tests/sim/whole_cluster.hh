@@ -164,8 +164,10 @@ class WholeCluster {
     return run_until([this] {
       for (auto& [number, node] : nodes_) {
         const directory::DirectoryClient& client = node->objects.directory;
+        const Membership& membership = node->objects.membership;
         if (!client.caught_up()) return false;
-        if (client.has_leader() && !node->objects.membership.is_admitted()) return false;
+        if (client.has_leader() && !(membership.is_admitted() && membership.has_lease()))
+          return false;
       }
       return true;
     });

@@ -199,8 +199,8 @@ TEST_F(WholeClusterTest, a_get_survives_a_restart_of_the_directory) {
   EXPECT_TRUE(is_content(2, tag, 7));
 }
 
-TEST_F(WithTwoDirectories, a_get_waits_for_no_restart_when_the_first_dies) {
-  start(2);
+TEST_F(WithTwoDirectories, a_stale_read_waits_for_no_restart_when_the_first_dies) {
+  start(2, {.allows_stale_reads = true});
   put(1, 7, 5'000);
   cluster_.kill_directory(0);
   EXPECT_EQ(outcome(2, get(2, 7, 100)), Outcome::kOk);

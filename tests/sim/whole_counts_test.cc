@@ -162,8 +162,9 @@ TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_three_messages_and_
     if (message && std::holds_alternative<directory::wire::Heartbeat>(*message)) return;
     const auto* const topic =
         message ? std::get_if<directory::wire::TopicMessage>(&*message) : nullptr;
-    // A node tells of its room, whatever it does.
-    if (topic != nullptr && topic->topic == directory::Topic::kReplicas) return;
+    // A node tells of its room and renews its lease, whatever it does.
+    using enum directory::Topic;
+    if (topic != nullptr && (topic->topic == kReplicas || topic->topic == kMembers)) return;
     if (from.ends_with("/directory")) senders.push_back(from);
   };
   await(start_put(1, true));

@@ -144,6 +144,7 @@ TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
   cluster.kill_node(1);
   cluster.kill_directory();
   start(2);
+  node(2).objects.membership.allow_stale_reads(true);
   EXPECT_EQ(read(2, 1), 0U);
   EXPECT_NE(why.find("unconfirmed_objects"), std::string::npos) << why;
   EXPECT_EQ(ask(2, op::Stat{whole_id(1)}), Outcome::kNotFound);
@@ -191,6 +192,7 @@ TEST_F(Deletes, the_operator_can_have_records_served_without_a_directory) {
   delete_while_the_holder_is_dead();
   cluster.kill_directory();
   start(2);
+  node(2).objects.membership.allow_stale_reads(true);
   EXPECT_EQ(read(2, 2), 0U);
   review(2).set_policy(UnconfirmedPolicy::kServe);
   EXPECT_EQ(read(2, 2), 22U);
@@ -298,8 +300,6 @@ TEST_F(Deletes, reach_what_their_own_node_has_fetched_again_while_they_waited) {
   const uint32_t waiting = node(3).ask(op::Delete{id});
   ASSERT_EQ(await(3, get).completion.outcome, Outcome::kOk);
   node(3).release(0);
-  for (const uint64_t hours : {1U, 2U})  // the holder forgets its readers
-    node(2).objects.deletes.keep_house(cluster.now_ns() + (hours * kHourNs));
   cluster.freeze_directory(false);
   ASSERT_EQ(await(3, waiting).completion.outcome, Outcome::kOk);
   EXPECT_FALSE(node(3).holds(id));
@@ -312,6 +312,7 @@ TEST_F(Deletes, are_not_undone_by_a_ticket_of_a_node_that_has_never_joined) {
   cluster.run_ms(3000);
   cluster.decisions().write_failure = "the disk is full";
   start(3);
+  node(3).objects.membership.allow_stale_reads(true);
   const auto by_ticket = [&](uint32_t at, uint32_t holder, int32_t timeout_ms) {
     const op::Get get{
         .id = whole_id(1), .timeout_ms = timeout_ms, .pin_cell = 0, .hints = {.holder = holder}};
@@ -319,7 +320,6 @@ TEST_F(Deletes, are_not_undone_by_a_ticket_of_a_node_that_has_never_joined) {
   };
   ASSERT_EQ(by_ticket(3, 2, 5000), Outcome::kOk);
   ASSERT_TRUE(erase(2, 1));
-  ASSERT_TRUE(node(3).holds(whole_id(1)));
   for (int tries = 0; tries < 50; tries++) ASSERT_NE(by_ticket(1, 3, 20), Outcome::kOk);
 }
 
@@ -504,10 +504,11 @@ TEST_F(Deletes, go_on_beyond_the_limit_of_a_member_whose_copies_are_unknown) {
   EXPECT_EQ(review(2).withheld(), 1U) << "the leader still remembers the delete of the other";
 }
 
-TEST(ElectedDeletes, fail_and_name_etcd_while_it_is_away_and_gets_go_on) {
+TEST(ElectedDeletes, fail_and_name_etcd_while_it_is_away_and_stale_reads_go_on) {
   Site site(1, 3);
   site.start_and_settle({1, 2});
   ASSERT_TRUE(site.put(2, 1, 11));
+  site.node(1).objects.membership.allow_stale_reads(true);
   site.cluster.decisions().is_away = true;
   site.cluster.run_ms(3000);
   EXPECT_EQ(site.read(1, 1), 11U);
@@ -527,6 +528,7 @@ TEST(ElectedDeletes, are_decided_by_the_next_leader_which_knows_what_is_owed) {
   site.put_and_spill(2, 3, 33);
   site.cluster.kill_node(2);
   ASSERT_TRUE(site.erase(1, 1));
+  site.cluster.run_ms(1000);  // until the store has the end of its lease
   site.cluster.kill_directory(site.cluster.decisions().holder().value());
   EXPECT_LT(site.ms_of_delete(3, 2), 3000U);
   site.start_and_settle({2});
@@ -860,9 +862,6 @@ class RandomRun : private Site {
   void check_read(uint32_t at, uint32_t id, int32_t timeout_ms) {
     const uint32_t serial = read(at, id, timeout_ms);
     if (serial == 0) return;
-    // Exception 1: a node without a leader may fetch what another absent node holds or has stored.
-    const uint32_t writer = writers_.at(serial);
-    if (writer != at && is_out(health_[writer]) && !node(at).objects.directory.has_leader()) return;
     reads++;
     EXPECT_GT(serial, objects_[id].deleted_up_to) << "node " << at << " read deleted object " << id;
   }

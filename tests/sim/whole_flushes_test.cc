@@ -73,18 +73,6 @@ class Flushes : public ::testing::Test {
   Outcome put(uint32_t at, uint32_t id, const Attributes& attributes = {}) {
     return await(at, node(at).begin_put(whole_id(id), whole_content(id, kBytes), attributes));
   }
-  void get(uint32_t at, uint32_t id, uint32_t ticket = 0) {
-    ASSERT_EQ(ask(at, op::Get{.id = whole_id(id),
-                              .timeout_ms = 1'000,
-                              .pin_cell = 0,
-                              .hints = {.holder = ticket}}),
-              Outcome::kOk);
-    node(at).release(0);
-  }
-  void evict(uint32_t at, uint32_t id) {
-    node(at).store.withdraw(whole_id(id));
-    node(at).objects.deletes.on_evicted(whole_id(id));
-  }
 
   // The members that answer a flush during the action.
   Nodes asked_during(const std::function<void()>& action) {
@@ -150,54 +138,14 @@ TEST_F(Flushes, ask_the_subscribers_of_the_id) {
   EXPECT_EQ(erase_unknown(), Nodes{});
 }
 
-TEST_F(Flushes, ask_only_the_holder_and_the_readers_of_an_evicted_copy) {
+TEST_F(Flushes, ask_the_holder_of_a_dropped_record) {
   start();
-  for (const uint32_t id : {1U, 2U})
-    ASSERT_EQ(put(3, id, {.retention = Retention::kCache}), Outcome::kOk);
-  flush();
-  get(4, 1, 3);
-  evict(3, 1);
-  get(5, 2, 3);
-  evict(3, 2);
-  cluster.run_ms(20);
-  EXPECT_EQ(erase_unknown(), (Nodes{3, 4, 5}));
-  EXPECT_EQ(erase_unknown(), Nodes{});
-}
-
-// The holder's second eviction sends no message of its own, and may follow the reader's answer.
-TEST_F(Flushes, ask_a_reader_once_more_after_a_further_eviction) {
-  start();
-  for (const uint32_t id : {1U, 2U, 3U})
-    ASSERT_EQ(put(3, id, {.retention = Retention::kCache}), Outcome::kOk);
-  flush();
-  for (const uint32_t id : {1U, 2U}) {
-    get(4, id, 3);
-    evict(3, id);
-  }
-  cluster.run_ms(20);
-  EXPECT_EQ(asked_for(1, op::Delete{whole_id(3)}), (Nodes{3, 4}));
-  EXPECT_EQ(erase_unknown(), Nodes{4});
-  EXPECT_EQ(erase_unknown(), Nodes{});
-}
-
-TEST_F(Flushes, ask_the_holder_and_the_readers_of_a_dropped_record) {
-  start();
-  for (const uint32_t id : {1U, 2U})
-    ASSERT_EQ(put(2, id, {.retention = Retention::kKeep, .is_durable = true}), Outcome::kOk);
+  ASSERT_EQ(put(2, 1, {.retention = Retention::kKeep, .is_durable = true}), Outcome::kOk);
   flush();
   node(2).storage->drop_record(whole_id(1));
   cluster.run_ms(20);
   EXPECT_EQ(erase_unknown(), Nodes{2});
-  get(4, 2, 2);
-  node(2).storage->drop_record(whole_id(2));
-  cluster.run_ms(20);
-  EXPECT_EQ(erase_unknown(), (Nodes{2, 4}));
-}
-
-TEST_F(Flushes, ask_all_when_a_member_falls_absent) {
-  start_flushed();
-  cluster.kill_node(5);
-  EXPECT_EQ(asked_during([this] { cluster.run_ms(100); }), (Nodes{1, 2, 3, 4}));
+  EXPECT_EQ(erase_unknown(), Nodes{});
 }
 
 TEST_F(Flushes, ask_all_when_the_clock_jumps) {

@@ -162,7 +162,7 @@ TEST_F(Hops, only_a_ticket_that_waits_is_parked_and_it_delays_no_miss) {
 
 TEST_F(Hops, a_holder_parks_a_bounded_number_of_asks) {
   start();
-  peer_wire::HolderQuery query{.reader = 1, .wait = peer_wire::HolderQuery::Wait::kQuietly};
+  peer_wire::HolderQuery query{.wait = peer_wire::HolderQuery::Wait::kQuietly};
   for (uint32_t id = 0; id < HolderAnswers::kParkedMax; id++)
     query.ids.push_back(whole_id(1000 + id));
   node(2).objects.answers.take(PeerId{12345}, query);
@@ -174,7 +174,7 @@ TEST_F(Hops, a_holder_parks_a_bounded_number_of_asks) {
   EXPECT_TRUE(has_read(tag, 1));
 }
 
-TEST_F(Hops, a_delete_voids_the_parked_answer_that_it_overtakes) {
+TEST_F(Hops, a_parked_answer_that_a_delete_overtakes_serves_only_its_get) {
   start();
   const uint32_t tag = get(1, kExpectedAtTwo);
   cluster.run_ms(2);
@@ -184,9 +184,10 @@ TEST_F(Hops, a_delete_voids_the_parked_answer_that_it_overtakes) {
   ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
   cluster.network.set_dropping(address_of(2), address_of(1), false);
   cluster.run_ms(100);
+  EXPECT_TRUE(has_read(tag, 1));
   EXPECT_FALSE(node(1).holds(whole_id(1)));
   put(2, 1, 7);
-  EXPECT_TRUE(has_read(tag, 1, 7));
+  EXPECT_TRUE(has_read(get(1, kAtTwo), 1, 7));
 }
 
 TEST_F(Hops, carried_bytes_wait_for_a_late_holder) {
@@ -217,7 +218,7 @@ TEST_F(Hops, a_delete_voids_carried_bytes_that_wait) {
   get(2, {.holder = 3, .is_expected = true});
   cluster.run_ms(3);
   ASSERT_FALSE(node(1).objects.driver.offers().empty());
-  ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
   EXPECT_TRUE(node(1).objects.driver.offers().empty());
 }
 

@@ -21,6 +21,7 @@ namespace {
 using session::Outcome;
 
 constexpr uint64_t kLossMs = 3000;
+constexpr uint32_t kSilentMs = 1000;  // until a frozen node is silent
 constexpr ScopeId kScope = 9;
 constexpr GetHints kIfExists{.if_exists = true};
 const Attributes kCache{.retention = Retention::kCache};
@@ -135,7 +136,7 @@ TEST_F(WholeLosses, a_get_whose_holder_freezes_during_the_read_fails_at_the_loss
   ASSERT_TRUE(cluster.node(1).store.create(
       {.id = whole_id(1), .data_bytes = 100, .metadata_bytes = 0, .creator = kPullSession}));
   EXPECT_EQ(get(1, 1), Outcome::kLost);
-  EXPECT_LE(ms_since(frozen_ns), kLossMs + 500);
+  EXPECT_LE(ms_since(frozen_ns), kSilentMs + kLossMs + 500);
 }
 
 TEST_F(WholeLosses, a_get_of_a_lost_object_waits_for_a_create_only_until_that_is_given_up) {
@@ -457,6 +458,7 @@ TEST_F(WholeLeaders, a_standby_shows_the_new_put_of_what_a_lost_node_had) {
   cluster.kill_node(2);
   cluster.run_ms(2 * kLossMs);
   for (const uint32_t id : {1U, 2U}) put(3, id, {}, 3);
+  cluster.node(1).objects.membership.allow_stale_reads(true);
   cluster.decisions().is_away = true;
   kill_leader();
   for (const uint32_t id : {1U, 2U}) EXPECT_TRUE(reads(1, start_get(1, id, 5000), id, 3)) << id;
@@ -507,7 +509,7 @@ TEST_P(WholeSilence, a_get_that_waits_for_no_put_ends_when_the_holder_is_lost) {
   stall(2);
   EXPECT_EQ(await(1, start_get(1, 1, 50'000, kIfExists)).completion.outcome,
             is_kept() ? Outcome::kLost : Outcome::kNotFound);
-  EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
+  EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kSilentMs + kLossMs, 400);
   EXPECT_EQ(look_up(1, 1).place, is_kept() ? session::Place::kLost : session::Place::kNowhere);
 }
 

@@ -315,7 +315,7 @@ TEST_F(Turnover, a_new_node_does_not_read_from_a_former_member_that_is_only_cut_
   ASSERT_TRUE(erases(1, 3));
   start({4});
   cluster_.run_ms(1'000);
-  ASSERT_TRUE(reads(3, 3)) << "exception 1";
+  ASSERT_TRUE(node(3).holds(whole_id(3)));
   EXPECT_TRUE(node(4).objects.directory.is_absent(3));
   EXPECT_FALSE(reads(4, 3, 3));
 }

@@ -82,7 +82,9 @@ struct WholeNodeOptions {
   StorageOptions storage{};
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
-  int64_t clock_skew_ns = 0;  // of its wall clock in this life, beside WholeCluster's steps
+  bool allows_stale_reads = false;
+  int64_t clock_skew_ns = 0;   // of its wall clock in this life, beside WholeCluster's steps
+  uint64_t clock_lag_ppm = 0;  // of its monotonic clock
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
   PoolMode pool = PoolMode::kOff;
@@ -109,6 +111,9 @@ class WholeNode {
             const WholeNodeOptions& options, const MachineClock& machine, uint64_t seed,
             uint64_t now_ns)
       : self_(self),
+        started_ns_(now_ns),
+        lag_ppm_(options.clock_lag_ppm),
+        wall_ns_(machine.wall_ns),
         table_(ObjectTable::create({.slot_count = options.slots,
                                     .incarnation = self.incarnation,
                                     .arena_bytes = options.arena_bytes})
@@ -176,7 +181,7 @@ class WholeNode {
   // With `may_sleep`, the core runs only after an event or at its deadline, as in the daemon.
   void step(uint64_t now_ns, bool may_sleep = false) {
     if (frozen_) return;
-    now_ns_ = now_ns;
+    now_ns_ = now_ns = own_time(now_ns);
     bool has_event = !workers.is_idle() || journal.has_work() || reads_.in_flight() > 0;
     if (tier && tier->complete(disk_completions_max) > 0) has_event = true;
     workers.step();
@@ -239,6 +244,15 @@ class WholeNode {
     const Result<ObjectRef> filled = create_filled(id, data, attributes);
     if (filled) service.gets().on_sealed(store.seal(*filled, 1).value());
     return filled.has_value();
+  }
+  // What libobj finds in the table at that time.
+  std::optional<Placement> hit(const ObjectId& id, uint64_t now_ns) {
+    if (!store.control_header().lease.allows_reads(own_time(now_ns), wall_ns_()))
+      return std::nullopt;
+    const std::optional<ObjectInfo> found = store.look_up(id);
+    const bool is_hit = found && found->sealed && !found->placement.is_moving &&
+                        found->placement.offset < arena_.size();
+    return is_hit ? std::optional(found->placement) : std::nullopt;
   }
   // Sealed in memory, or in storage.
   bool holds(const ObjectId& id) {
@@ -347,13 +361,21 @@ class WholeNode {
     result.pool = options.pool;
     result.seed = seed;
     result.unconfirmed = options.unconfirmed;
+    result.allows_stale_reads = options.allows_stale_reads;
     result.directory.addresses = options.directories;
     result.directory.node = {
         .node = self, .address = address_of(self.node), .arena_bytes = options.arena_bytes};
     return result;
   }
 
+  uint64_t own_time(uint64_t now_ns) const {
+    return now_ns - ((now_ns - started_ns_) / 1'000'000 * lag_ppm_);
+  }
+
   const SourceNode self_;
+  const uint64_t started_ns_;
+  const uint64_t lag_ppm_;
+  const std::function<uint64_t()> wall_ns_;
   ObjectTable table_;
   std::vector<std::byte> arena_;
   struct alignas(64) CacheLine {

@@ -379,7 +379,7 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
 
 TEST(StandbyDirectory, does_not_take_a_delete_for_a_loss) {
   Site site(1, 2);
-  site.start(2);
+  site.start(2, {.allows_stale_reads = true});
   ASSERT_EQ(site.put(1, 1, Site::kept(1)), Outcome::kOk);
   ASSERT_EQ(site.put(1, 2, Site::kept(1)), Outcome::kOk);
   site.cluster.run_ms(1000);

@@ -41,8 +41,8 @@ class WholeReportsTest : public ::testing::Test {
   // The writer has the turns of the ids below `count` afterwards, so their puts send no claim.
   void claim(uint32_t count) {
     PutClaims& claims = cluster_.node(kWriter).objects.put_claims;
-    for (uint32_t id = 0; id < count; id++) claims.expect(whole_id(id));
-    ASSERT_TRUE(cluster_.run_until([&] { return claims.has_turn(whole_id(count - 1)); }));
+    for (uint32_t id = 0; id < count; id++) claims.expect(whole_id(id), kNoScope);
+    ASSERT_TRUE(cluster_.run_until([&] { return claims.has_turn(whole_id(count - 1), kNoScope); }));
   }
   void put(uint32_t id) {
     ASSERT_TRUE(cluster_.node(kWriter).put(whole_id(id), whole_content(id, 8)));

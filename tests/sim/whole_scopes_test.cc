@@ -767,6 +767,7 @@ TEST(WholeScopes, an_ended_scope_is_stored_only_for_an_absent_member_that_knew_i
 TEST(WholeScopes, a_copy_that_a_node_pulled_without_a_leader_does_not_outlive_its_scope) {
   World world(3, 2);
   const size_t leader = world.cluster.decisions(0).holder().value();
+  world.node(3).objects.membership.allow_stale_reads(true);
   world.partition(3, leader);
   world.cluster.run_ms(3'000);
   ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);

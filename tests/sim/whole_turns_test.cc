@@ -97,6 +97,12 @@ class Turns : public testing::Test {
     node(number).fill(created.offset, whole_content(1, kBytes, number));
     return {created.slot, created.generation};
   }
+  // As for a reader's parked ask.
+  void expect_put(uint32_t number, ScopeId scope) {
+    PutClaims& claims = node(number).parts().cluster->put_claims;
+    claims.expect(id, scope);
+    ASSERT_TRUE(cluster.run_until([&] { return claims.has_turn(id, scope); }));
+  }
   size_t open_turns() { return cluster.directory_state().holdings().turns().size(); }
   uint64_t ms_of(const std::function<void()>& work) {
     const uint64_t began_ns = cluster.now_ns();
@@ -229,8 +235,7 @@ TEST_F(Turns, a_delete_on_its_node_comes_before_a_put_that_waits_for_its_turn) {
 }
 
 TEST_F(Turns, a_delete_spares_the_put_that_follows_it_in_an_early_turn) {
-  node(1).parts().cluster->put_claims.expect(id);
-  ASSERT_TRUE(cluster.run_until([&] { return node(1).parts().cluster->put_claims.has_turn(id); }));
+  expect_put(1, kNoScope);
   const Asked erase = ask(1, op::Delete{id});
   EXPECT_EQ(put(1), Outcome::kOk);
   EXPECT_EQ(outcome(erase), Outcome::kOk);
@@ -327,6 +332,24 @@ TEST_F(Turns, it_is_one_if_the_node_has_crashed) {
   put_unreported(1);
   cluster.kill_node(1);
   start(1);
+  EXPECT_EQ(outcome(begin_get(2)), Outcome::kLost);
+}
+
+TEST_F(Turns, the_loss_of_an_expected_put_ends_with_its_scope) {
+  ASSERT_EQ(outcome(ask(2, op::OpenScope{"job"})), Outcome::kOk);
+  expect_put(1, scope_id_of("job"));
+  cluster.kill_node(1);
+  ASSERT_EQ(outcome(begin_get(2)), Outcome::kLost);
+  ASSERT_EQ(outcome(ask(2, op::EndScope{scope_id_of("job")})), Outcome::kOk);
+  EXPECT_EQ(outcome(begin_get(2)), Outcome::kNotFound);
+}
+
+TEST_F(Turns, that_end_hides_no_loss_of_a_put_outside_the_scope) {
+  ASSERT_EQ(outcome(ask(2, op::OpenScope{"job"})), Outcome::kOk);
+  expect_put(1, scope_id_of("job"));
+  put_unreported(1);
+  cluster.kill_node(1);
+  ASSERT_EQ(outcome(ask(2, op::EndScope{scope_id_of("job")})), Outcome::kOk);
   EXPECT_EQ(outcome(begin_get(2)), Outcome::kLost);
 }
 

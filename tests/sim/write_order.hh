@@ -167,17 +167,7 @@ class WriteOrder {
       State& after = next.emplace_back(state);
       after.value = is_delete ? kNothing : number;
       (is_required(*write) ? after.required : after.optional).insert(number);
-      if (is_delete && outlasts(state.value, *write)) next.emplace_back(after).value = state.value;
     }
-  }
-
-  // Exception 2: the replace began during the delete, and its node was cut off before it had ended.
-  bool outlasts(uint32_t value, const Call& removal) const {
-    if (value == kNothing) return false;
-    const Call& put = *calls_.at(value);
-    return put.attributes.is_replacing && removal.begin < put.begin && removal.end < put.end &&
-           exceptions_.is_cut_off(put.node, removal.end, removal.end) &&
-           exceptions_.was_absent(removal.node, removal.begin, removal.end);
   }
 
   bool may_follow(const Call& write, uint32_t value) {

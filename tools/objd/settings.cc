@@ -335,6 +335,12 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          return apply_choice(value, {{"withhold", kWithhold}, {"serve", kServe}, {"drop", kDrop}},
                              cluster.unconfirmed);
        }},
+      {"stale_reads", "refuse or allow reads while this node cannot hear of deletes and replaces",
+       "refuse",
+       [&](const std::string& value) {
+         return apply_choice(value, {{"refuse", false}, {"allow", true}},
+                             cluster.allows_stale_reads);
+       }},
       {"embedded_directory", "run the directory in this objd, as it does if `directory` is empty",
        "false", [&](const std::string& value) { return apply_embedded(value, cluster); }, "default",
        true},
@@ -641,7 +647,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
 
 bool changes_live(const std::string& key) {
   return key == "log_level" || key == "unconfirmed_objects" || key == "stop_timeout_s" ||
-         key.starts_with("pull_bandwidth");
+         key == "stale_reads" || key.starts_with("pull_bandwidth");
 }
 
 ObjdCommand read_command_line(int argc, char** argv) {

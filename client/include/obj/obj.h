@@ -743,14 +743,14 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  *
  * When it returns 0 the delete is final, also if objd is killed or nodes restart: nobody gets the
  * object, on any node of the cluster, and its id can be created again. It waits for the nodes that
- * have the object, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is
- * gone on this node, but other nodes or storage may have it. Repeat the delete.
+ * have the object, up to 11 s for a silent one, and for the disk if the object was in storage.
+ * OBJ_EUNAVAILABLE: the object is gone on this node, but other nodes or storage may have it. Repeat
+ * the delete.
  *
  * objd frees a kept object only for a delete or a replace, at the end of its TTL, or with its
  * scope, and one of several exclusive puts succeeds. These promises have five exceptions:
- *  1. A cut-off node's own clients can read what it holds, or fetches from another such node.
- *  2. A put that the leader has not heard of, on a cut-off or crashed node or as the second put of
- *     a known id, may outlast a delete or a replace.
+ *  1. With `stale_reads = allow`, a node that is cut off from the leader serves what it holds.
+ *  2. So does a virtual machine after a pause in which its clocks have stood still.
  *  3. A job loses its scope if its nodes are all silent for the loss timeout and its grace period,
  *     in a cluster that is otherwise healthy.
  *  4. An exclusive or conditional put may supersede a put whose holders are all lost. The old one

@@ -38,7 +38,7 @@ void ReplicationService::on_disconnected(NodeId node) {
   for (const ObjectId& id : reconciler_.ordered_to_keep(node)) {
     const ObjectShape put = state_.describe(id).shape;
     if (put.version == 0) continue;
-    state_.members().note_held(node, id, {put.version, put.attributes->owner, put.origin});
+    state_.members().note_held(node, id, put);
   }
   reconciler_.on_node_down(node);
   batches_.erase(node);

@@ -2,7 +2,6 @@
 #include "directory/server/table/directory_state.hh"
 
 #include <algorithm>
-#include <string_view>
 
 #include "base/containers/seeded_id_hash.hh"
 
@@ -18,8 +17,6 @@ Result<bool> is_next(const NodeEntry& node, uint64_t sequence) {
   if (sequence == node.applied_sequence + 1) return true;
   return std::unexpected(Error{ErrorCode::kInvalid, 0, "gap in the sequence of reports"});
 }
-
-std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
 
 // Whether another process may take the place of the node's last one. An incarnation is a wall
 // clock's reading, so `accepted` orders the lives. See "Identity" in
@@ -277,14 +274,14 @@ std::optional<NodeAnswer> DirectoryState::next_node(NodeId after) const {
 }
 
 void DirectoryState::peer_gone(PeerId peer) {
-  holdings_.drop_peer(peer);
   NodeEntry* node = nodes_.find_by_peer(peer);
   if (node != nullptr) disconnect(*node);
+  holdings_.drop_peer(peer);
   note_rebuilt();
 }
 
 bool DirectoryState::is_lost(NodeId id) const {
-  if (!is_settled()) return false;
+  if (!is_settled() || members_.is_silent(id, now_ns_)) return false;
   const NodeEntry* const node = nodes_.find(id);
   if (node == nullptr) return true;
   return node->stage == NodeStage::kDead &&
@@ -389,6 +386,7 @@ void DirectoryState::expel(NodeEntry& node, const char* why) {
 
 void DirectoryState::disconnect(NodeEntry& node) {
   if (node.stage == NodeStage::kTakingStock) nodes_.note_failed_inventory(node);
+  holdings_.note_subscriptions(node.info.node.node, node.peer.value());
   nodes_.disconnect(node);
   set_tenure_peer(node);
 }

@@ -90,6 +90,7 @@ std::optional<Holder> Holdings::speaker(const Holder& holder, const CopyReport& 
 
 Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report, uint64_t hash) {
   if (!lies_in_arena(report, holder.arena_bytes)) return Outcome::kRefused;
+  if (report.is_unconfirmed && is_leading_ && !confirms(report, hash)) return Outcome::kHidden;
   const uint32_t number = objects_.find_or_add(report.id, hash, objects_max_);
   if (number == 0) return Outcome::kRefused;
   ObjectRecord& record = objects_[number];
@@ -99,6 +100,17 @@ Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report,
   promote_one(record);
   erase_if_unused(number);
   return outcome;
+}
+
+// Any write since the node's read has removed that put from the table, or has its turn now.
+bool Holdings::confirms(const CopyReport& report, uint64_t hash) {
+  const uint32_t number = objects_.find(report.id, hash);
+  if (number == 0 || turns_.find(report.id) != nullptr) return false;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const bool is_shown = Copies::shows_any(record) && record.shape() == report.shape;
+  erase_if_unused(number);
+  return is_shown;
 }
 
 Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& report,
@@ -341,8 +353,16 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
 void Holdings::note_held(const ObjectId& id, const CopyEntry& entry, const ObjectShape& shape) {
   const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
   if (holder == nullptr || holder->stage == NodeStage::kComplete || entry.freeing()) return;
-  members_.note_held(holder->info.node.node, id,
-                     {shape.version, shape.attributes->owner, shape.origin});
+  members_.note_held(holder->info.node.node, id, shape);
+}
+
+// It has been shown where these objects are, and may have a copy that it has not reported.
+void Holdings::note_subscriptions(NodeId node, PeerId peer) {
+  for (uint32_t watch = subscriptions_.first_of(peer); watch != 0;
+       watch = subscriptions_[watch].subscriber_next) {
+    const ObjectRecord& record = objects_[subscriptions_[watch].record];
+    if (Copies::shows_any(record)) members_.note_held(node, record.id, record.shape());
+  }
 }
 
 void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {

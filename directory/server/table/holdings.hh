@@ -104,6 +104,8 @@ class Holdings {
   // kLimit: too many subscriptions; the ids before that one are subscribed.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
+  // Call it when the node's connection ends, before drop_peer().
+  void note_subscriptions(NodeId node, PeerId peer);
   void drop_peer(PeerId peer) {
     subscriptions_.drop_peer(peer);
     broadcasts_.on_peer_gone(peer);
@@ -240,6 +242,7 @@ class Holdings {
   }
   Outcome apply_one(const Holder& holder, const CopyReport& report, uint64_t hash);
   Outcome hold(const Holder& holder, const CopyReport& report, uint64_t hash);
+  bool confirms(const CopyReport& report, uint64_t hash);
   bool hold_spare(const Holder& holder, const CopyReport& report, ObjectRecord& record);
   Outcome hold_inherited(const Holder& holder, const CopyReport& report, ObjectRecord& record,
                          Copies::Position own);

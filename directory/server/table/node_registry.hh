@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -26,6 +27,10 @@
 #include "fabric/message_transport.hh"
 
 namespace obj::directory {
+
+inline std::string_view host_of(std::string_view address) {
+  return address.substr(0, address.rfind(':'));
+}
 
 enum class NodeStage : uint8_t { kDead, kRegistered, kTakingStock, kComplete };
 

@@ -64,6 +64,11 @@ class Subscriptions {
   // By number, for sweeps: below end(); in use if record != 0.
   const Watch& operator[](uint32_t watch) const { return watches_[watch]; }
   uint32_t end() const { return watches_.end(); }
+  // The others follow by Watch::subscriber_next. 0: it has none.
+  uint32_t first_of(PeerId peer) const {
+    const auto found = by_peer_.find(peer);
+    return found == by_peer_.end() ? 0 : subscribers_[found->second].first;
+  }
   bool is_live(uint32_t watch) const { return subscribers_[watches_[watch].subscriber].live; }
   PeerId peer(uint32_t watch) const { return subscribers_[watches_[watch].subscriber].peer; }
 

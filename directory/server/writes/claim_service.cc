@@ -100,6 +100,8 @@ ClaimMessage ClaimService::decide_replace(Queued& queued) {
   if (const Turns::Turn* const turn = state_.holdings().turns().find(id))
     return {.kind = kRetry, .node = turn->node};
   if (const NodeId rival = rival_of(queued)) return {.kind = kRetry, .node = rival};
+  if (const auto silent = members_.silent_holders(id); !silent.empty())
+    return {.kind = kRetry, .node = silent.front()};
   const UserId owner = deletes_.foreign_owner(id, queued.request.access);
   if (owner != kNoUser) return {.kind = kNotOwner, .owner = owner};
   const std::optional<Version> wanted = queued.request.version;
@@ -270,7 +272,7 @@ void ClaimService::step(uint64_t now_ns) {
       continue;
     }
     if (state_.members().is_absent(claim.node)) {
-      state_.members().note_held(claim.node, found->first, {claim.sealed});
+      state_.members().note_held(claim.node, found->first, Members::Held{claim.sealed});
     }
     claims_.erase(found);
   }

@@ -108,33 +108,6 @@ void DeleteCoordinator::add(Delete open) {
   is_behind_ = true;
 }
 
-bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
-  const Holding held{reader.node,
-                     Tombstone::of_put(reader.put.id, reader.put.version, reader.origin)};
-  Delete* const last = find(last_number_);
-  if (last != nullptr && last->asker == from && !last->is_ordered &&
-      last->request.id == reader.put.id) {
-    add_once(last->readers, held);
-    return true;
-  }
-  const auto latest = latest_.find(reader.put.id);
-  const bool is_new = latest == latest_.end()
-                          ? is_news(reader)
-                          : add_once(open_.at(latest->second).namings, {from, held});
-  if (is_new) on_order(reader.node, {.tombstone = held.put});
-  return true;
-}
-
-// Nodes that have read from each other name each other with each order, without end. An open delete
-// remembers who has named whom.
-bool DeleteCoordinator::is_news(const deletes::Reader& reader) {
-  if (state_.now_ns() >= named_until_ns_) {
-    named_.clear();
-    named_until_ns_ = state_.now_ns() + kNamedNs;
-  }
-  return named_.emplace(reader.node, reader.put).second;
-}
-
 bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
   if (applied.count > queues_.find(from)->sent) return false;
   for (uint32_t i = 0; i < applied.count; i++) {
@@ -152,8 +125,7 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
   return true;
 }
 
-// A node that has removed its copy may have fetched it again by ticket, until its source removed
-// its own. So a named reader and a late report get an order even if the node has had one.
+// A late report gets an order even if the node has had one.
 void DeleteCoordinator::on_order(NodeId node, const FreeOrder& order) {
   const auto latest = latest_.find(order.tombstone.id);
   if (latest == latest_.end()) {
@@ -173,7 +145,7 @@ void DeleteCoordinator::on_order(NodeId node, const FreeOrder& order) {
   }
 }
 
-// The node repeats its requests, and the copies that were read from it show with the next flush.
+// The node repeats its requests.
 void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied) {
   for (const OrderQueues::Item& item : unapplied) {
     Delete* const open = find(item.waiter);
@@ -192,7 +164,8 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
     // The table has lost the put that the node has removed, whose record may yet return.
     const deletes::OwnCopy& own = open.request.own;
     if (own.put != 0 && own.may_return) {
-      state_.members().note_held(node, open.request.id, {own.put, kNoUser, own.origin});
+      state_.members().note_held(node, open.request.id,
+                                 Members::Held{own.put, kNoUser, own.origin});
     }
     forget(open);
   }
@@ -296,7 +269,11 @@ void DeleteCoordinator::decide(Delete& open) {
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
   const bool is_delete = request.called != 0 && open.replace.put.version == 0;
-  if (hooks_.holds_up(request.id, is_delete)) return held_up_.push_back(open.number);
+  open.silent = members_.silent_holders(request.id);
+  for (const NodeId node : open.silent) add_once(open.outwaited, node);
+  // Reads go on while a delete waits. A replace is published already, so its old copies must go.
+  if (hooks_.holds_up(request.id, is_delete) || (is_delete && !open.silent.empty()))
+    return held_up_.push_back(open.number);
   leave_freed(open);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
   if (open.refused_for == kNoUser && is_delete && is_blind(request))
@@ -329,7 +306,6 @@ void DeleteCoordinator::decide(Delete& open) {
     open.holdings.push_back({open.asker, open.own()});
     give_order(open, open.asker, {.tombstone = open.own()});
   }
-  for (const auto& [node, put] : open.readers) give_order(open, node, {.tombstone = put});
   // The table may have lost the put that they are pulling, since its holders have published.
   if (open.has_replicas && open.all.version != 0) {
     for (const NodeId node : state_.subscribers_of(request.id)) give_order(open, node, {open.all});
@@ -359,9 +335,10 @@ bool DeleteCoordinator::has_later_grant(const deletes::Request& request) {
 
 // Such a member keeps a put that is newer than a repeat's call. Clocks differ, so that put may yet
 // have returned before the call.
-bool DeleteCoordinator::has_unseen_writer() const {
-  return std::ranges::any_of(state_.members().unreported(),
-                             [this](NodeId node) { return members_.may_return(node); });
+bool DeleteCoordinator::has_unseen_writer(const Delete& open) const {
+  return std::ranges::any_of(state_.members().unreported(), [&](NodeId node) {
+    return members_.may_return(node) || std::ranges::count(open.outwaited, node) != 0;
+  });
 }
 
 // `later` is a put that the asker has made since its call, or 0.
@@ -465,6 +442,7 @@ void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& 
 void DeleteCoordinator::owe(Delete& open, NodeId node) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr) return;
+  add_once(open.silent, node);
   const auto store = [&](const Tombstone& tombstone) {
     // The asker gets no order for it, so nothing would settle it.
     if (node == open.asker && has_removed(open.request.own, tombstone)) return;
@@ -500,13 +478,14 @@ void DeleteCoordinator::repeat(Delete& open) {
 
 // Returns false if the delete cannot end yet.
 bool DeleteCoordinator::end(Delete& open) {
-  if (open_.contains(open.earlier)) return false;
+  std::erase_if(open.silent, [this](NodeId node) { return !members_.is_silent(node); });
+  if (open_.contains(open.earlier) || !open.silent.empty()) return false;
   const Decisions& decisions = state_.decisions();
   if (!decisions.is_stored_or_failing(std::max(open.change, members_.absence_change())))
     return false;
   // A member that has reported since the decision may have a put that the repeat has spared.
   if (open.request.is_repeat && open.request.called != 0 && !open.is_bounded())
-    open.is_overtaken = has_later_grant(open.request) || has_unseen_writer();
+    open.is_overtaken = has_later_grant(open.request) || has_unseen_writer(open);
   answer(open, decisions.is_stored(open.change) ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
   return true;
 }

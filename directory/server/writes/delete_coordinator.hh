@@ -3,7 +3,7 @@
 // answer.
 //
 //             the id is known, or the members      the holders have applied the orders,
-//             have sent their reports              and the store has what absent ones owe
+//             have sent their reports              or are absent and the store has what they owe
 //   Arrived ---------------------------> Ordered ----------------------------------------> Answered
 //                                         ^   |
 //                                         '---' a holder falls absent
@@ -17,7 +17,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <set>
 #include <span>
 #include <unordered_map>
 #include <utility>
@@ -75,8 +74,6 @@ class DeleteCoordinator : public DirectoryService {
  private:
   // Deletes begun in one step: some milliseconds.
   static constexpr size_t kSlice = 4096;
-  // Much longer than an order and its acknowledgement take.
-  static constexpr uint64_t kNamedNs = 1'000'000'000;
 
   struct Holding {
     NodeId node;
@@ -114,10 +111,10 @@ class DeleteCoordinator : public DirectoryService {
     std::vector<Tombstone> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
     std::vector<Holding> fetches{};   // the same, for replicas and moves that are not reported yet
-    std::vector<Holding> readers{};   // by ticket
+    std::vector<NodeId> silent{};     // holders whose leases must end first
+    std::vector<NodeId> outwaited{};  // the same, before it was ordered
     std::vector<NodeId> may_hold{};   // absent members that may have a put of unknown version
     std::vector<std::pair<NodeId, FreeOrder>> orders{};  // that have been given
-    std::vector<std::pair<NodeId, Holding>> namings{};   // of ticket readers, by their source
     Tombstone all{};     // for members whose copies are not all known; version 0: there is none
     size_t awaited = 0;  // orders
     bool is_repeating = false;     // it is in `repeating_`
@@ -126,12 +123,10 @@ class DeleteCoordinator : public DirectoryService {
   };
 
   bool take(NodeId from, const deletes::Request& request);
-  bool take(NodeId from, const deletes::Reader& reader);
   bool take(NodeId from, const deletes::Applied& applied);
   bool take(NodeId from, const deletes::ReplaceEnded& ended);
 
   void add(Delete open);
-  bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
   bool may_decide();
   void leave_freed(Delete& open);
@@ -139,7 +134,7 @@ class DeleteCoordinator : public DirectoryService {
   bool is_known(const Delete& open);
   bool is_blind(const deletes::Request& request);
   bool has_later_grant(const deletes::Request& request);
-  [[nodiscard]] bool has_unseen_writer() const;
+  [[nodiscard]] bool has_unseen_writer(const Delete& open) const;
   void decide(Delete& open);
   void name_puts(Delete& open, Version later);
   void remove_puts(Delete& open);
@@ -171,8 +166,6 @@ class DeleteCoordinator : public DirectoryService {
   std::vector<uint64_t> ending_;
   bool is_behind_ = false;
   bool is_removing_ = false;  // the table's orders answer a delete, and not a late report
-  std::set<std::pair<NodeId, PutName>> named_;  // ticket readers that were ordered without a delete
-  uint64_t named_until_ns_ = 0;
 };
 
 }  // namespace obj::directory

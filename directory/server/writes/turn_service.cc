@@ -98,7 +98,7 @@ Verdict TurnService::decide(NodeId claimant, const turns::Claim& claim) {
   // Stands looks for the lost put in its holder's list, which this leader may lack.
   Members& members = state_.members();
   if (members.is_absent(missing->node) && !members.find(missing->node)->held.contains(id))
-    members.note_held(missing->node, id, {missing->version, owner, missing->origin});
+    members.note_held(missing->node, id, *missing);
   return {.kind = kGrantedOverLoss};
 }
 
@@ -142,8 +142,10 @@ void TurnService::on_disconnected(NodeId node) {
   for (const ObjectId& id : turns_.ids_of(node)) {
     const auto is_its = [node](NodeId holder, Version, const Copy&) { return holder == node; };
     if (state_.holdings().has_put(id, is_its)) continue;
-    if (!member->held.contains(id)) state_.members().note_held(node, id, {});
-    parts_.missing.note_unreported(id, turns_.find(id)->put, node);
+    const ObjectShape& claimed = turns_.find(id)->put;
+    if (!member->held.contains(id))
+      state_.members().note_held(node, id, Members::Held{}, claimed.attributes->scope);
+    parts_.missing.note_unreported(id, claimed, node);
     unreported_.try_emplace(node, member->life).first->second.ids.push_back(id);
   }
 }

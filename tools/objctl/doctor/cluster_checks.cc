@@ -10,10 +10,11 @@ namespace objctl {
 namespace {
 
 Finding leader_finding(const ClusterFact& cluster) {
-  constexpr const char* kEffect = "puts, deletes and scopes fail";
+  const char* const effect = cluster.refuses_reads ? "gets, puts, deletes and scopes fail"
+                                                   : "puts, deletes and scopes fail";
   if (cluster.leader.empty()) {
     return {"leader", Verdict::kProblem,
-            fmt::format("objd reaches no leader, so {}: {}", kEffect, cluster.leader_error),
+            fmt::format("objd reaches no leader, so {}: {}", effect, cluster.leader_error),
             "journalctl -u objdir -u objd -p warning   # on the directories' nodes"};
   }
   if (!cluster.store_error.empty()) {

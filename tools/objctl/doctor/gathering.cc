@@ -181,6 +181,8 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
   facts.cluster = {
       .leader = text(field(cluster, "leader", "address")),
       .leader_error = text(field(cluster, "leader_trouble")),
+      .refuses_reads =
+          field(cluster, "has_lease") == false && field(cluster, "stale_reads") == false,
       .store_error = text(field(cluster, "store_trouble")),
       .nodes_absent = count(field(cluster, "nodes_absent")),
       .absent_nodes = absent_nodes_text(cluster),

@@ -100,9 +100,10 @@ struct GapFact {
 };
 
 struct ClusterFact {
-  std::string leader;        // its address; empty: objd reaches none
-  std::string leader_error;  // why not
-  std::string store_error;   // why the leader cannot store its decisions
+  std::string leader;          // its address; empty: objd reaches none
+  std::string leader_error;    // why not
+  bool refuses_reads = false;  // objd's lease has ended
+  std::string store_error;     // why the leader cannot store its decisions
   uint64_t nodes_absent = 0;
   std::string absent_nodes;  // their numbers
   uint64_t missing_objects = 0;
