@@ -42,11 +42,14 @@ OrStatus<Finished> check_success(Client& client, const Order& order, OrStatus<Fi
   return finished;
 }
 
+uint64_t give_up_ns(uint64_t deadline_ns, uint64_t grace_ns) {
+  return deadline_ns == kForeverNs ? kForeverNs : std::max(deadline_ns, monotonic_ns()) + grace_ns;
+}
+
 }  // namespace
 
 uint64_t give_up_ns(Client& client, uint64_t deadline_ns) {
-  if (deadline_ns == kForeverNs) return kForeverNs;
-  return std::max(deadline_ns, monotonic_ns()) + client.progress().grace_ns();
+  return give_up_ns(deadline_ns, client.progress().grace_ns());
 }
 
 void stage(const Order& order, const Progress::Admitted& admitted) {
@@ -63,7 +66,8 @@ uint64_t tags_by_ns(Client& client, uint64_t deadline_ns) {
 }
 
 OrStatus<Finished> run_to_end(Client& client, const Order& order, const Meanwhile* meanwhile) {
-  const uint64_t gives_up_ns = give_up_ns(client, order.deadline_ns);
+  const uint64_t gives_up_ns =
+      give_up_ns(order.deadline_ns, order.patience_ns(client.progress().grace_ns()));
   const auto admitted = client.progress().admit(order, tags_by_ns(client, order.deadline_ns));
   if (!admitted) {
     give_back_cell(client, order);

@@ -21,6 +21,7 @@ class DeleteBatch final : public Batch {
   DeleteBatch(std::span<const obj_id> ids, std::span<int> statuses)
       : Batch(0), ids_(ids), results_(statuses) {}
 
+  bool deletes() const override { return true; }
   bool has_more() const override { return started_ < ids_.size() && !is_stopped(); }
   std::optional<size_t> next(const Room&, Order& order) override {
     order.kind = Order::Kind::kDelete;

@@ -73,6 +73,7 @@ class Batch {
     if (stop_cause_ == OBJ_OK) stop_cause_ = cause;
   }
   Status stop_cause() const { return stop_cause_; }
+  virtual bool deletes() const { return false; }
   bool is_stopped() const { return stop_cause_ != OBJ_OK; }
   uint64_t deadline_ns() const { return deadline_ns_; }
 

@@ -108,7 +108,9 @@ void Order::stage(std::byte* staging, std::byte* options_block) const {
 
 void Operation::renew(uint64_t now_ns, uint64_t grace_ns) {
   const uint64_t deadline_ns = order_.deadline_ns;
-  gives_up_ns = deadline_ns == kForeverNs ? kForeverNs : std::max(deadline_ns, now_ns) + grace_ns;
+  gives_up_ns = deadline_ns == kForeverNs
+                    ? kForeverNs
+                    : std::max(deadline_ns, now_ns) + order_.patience_ns(grace_ns);
 }
 
 void Operation::reset(const Order& order) {

@@ -70,6 +70,11 @@ struct Order {
 
   // Whether what it asks for outlasts the call, so that a lost answer leaves the outcome unknown.
   bool is_change() const;
+  // How long objd may take. A delete or a scope's end has no timeout, and waits 30 s for other
+  // nodes.
+  uint64_t patience_ns(uint64_t grace_ns) const {
+    return kind == Kind::kDelete || kind == Kind::kEndScope || deletes ? 4 * grace_ns : grace_ns;
+  }
   // Whether it is a put that can travel in a staging block.
   bool fits_staging() const;
   // Lays a put's bytes into `staging`, unless that is null, and its options into `options_block`.
@@ -100,6 +105,7 @@ struct Order {
   uint64_t turn_ns = kForeverNs;  // kWait: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation
   bool more = false;              // kGet, kPrefetch: the call goes on after it
+  bool deletes = false;           // kBatch
   uint32_t call = 0;              // kCall..., and kGet of a long multi-get: its number
   uint32_t member = 0;            // kGet: the object's place in that call
   GetHints hints{};               // kGet, kCallAdd

@@ -622,6 +622,7 @@ bool Progress::cancel(obj_request& operation) {
 OrStatus<obj_request*> Progress::start_batch(std::unique_ptr<Batch>& batch) {
   Order order{Order::Kind::kBatch};
   order.deadline_ns = batch->deadline_ns();
+  order.deletes = batch->deletes();
   const std::lock_guard lock(mutex_);
   if (!is_led_) absorb();
   obj_request* const request = batches_.reserve() ? slab_.make(order) : nullptr;

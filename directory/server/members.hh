@@ -64,6 +64,8 @@ enum class MemberStage : uint8_t { kAway, kOwing, kListing, kClearing, kPresent 
 // Threads: the reactor thread.
 class Members {
  public:
+  static constexpr ScopeId kAnyScope = ~kNoScope;
+
   struct Held {
     Version put = 0;  // 0: a put that it may have made
     UserId owner = kNoUser;
@@ -109,7 +111,7 @@ class Members {
     uint64_t life = 0;        // see membership::Hello
     // Its copies that have left the table, and what it was fetching or putting.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
-    std::set<ScopeId> held_scopes;
+    std::set<ScopeId> held_scopes;  // may have kAnyScope
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
@@ -202,6 +204,13 @@ class Members {
     found->second.held[id] = put;
     if (scope != kNoScope) found->second.held_scopes.insert(scope);
     if (found->second.is_unsynced()) holding_.insert(node);
+  }
+  // It was told to publish a put of the id, whose scope is not known, and has not answered.
+  void note_publishing(NodeId node, const ObjectId& id) {
+    if (!is_member(node)) return;
+    const auto& held = find(node)->held;
+    const auto found = held.find(id);
+    note_held(node, id, found != held.end() ? Held(found->second) : Held{}, kAnyScope);
   }
   // The silent members that held the id, with their puts.
   std::vector<std::pair<NodeId, Held>> silent_holders(const ObjectId& id) const {

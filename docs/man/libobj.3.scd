@@ -408,7 +408,7 @@ A batch of deletes has no timeout, so it stops at the first such failure.
 
 In a cluster, the deletes that are in flight share their messages to the directory and their wait for the other nodes.
 
-If an asynchronous batch, lookup or read of ranges makes no step for 10 s after its timeout, its open entries get
+If an asynchronous batch, lookup or read of ranges makes no step for 10 s after its timeout, or a batch of deletes for 40 s, its open entries get
 OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. Until its timeout, a multi-get leaves the last 4 of _requests_max_
 free, so that the client can put what it waits for. *obj_cancel*() ends a lookup or a read of ranges at once, even if
 objd is stopped.

@@ -52,7 +52,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
-*--tombstone-retention-s*, *--unconfirmed-objects*,
+*--tombstone-retention-s*, *--unconfirmed-objects*, *--stale-reads*,
 *--port-range*, *--allowed-networks*, *--secret-file*, *--accepted-secret-file*,
 *--node-id*, *--net-devices*, *--same-host*,
 *--warm-connections*, *--hints-max*, *--failure-domain*, *--pool*, *--transport*,

@@ -227,6 +227,11 @@ void CallLoader::hold_replaced(CallMember& member, const Placement& placement) {
   parts_.pins.add(member.ref);
 }
 
+void CallLoader::hold_confirmed(CallMember& member) {
+  release_hold(member);
+  member.is_held = parts_.store.hold(member.ref);
+}
+
 void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& why) {
   release_hold(member);
   set_state(member, State::kFailed, 0);

@@ -124,6 +124,8 @@ class CallLoader final : public WantListener {
   void on_sealed(CallMember& member, const Placement& placement);
   // The member is this withdrawn object for as long as its call is loading.
   void hold_replaced(CallMember& member, const Placement& placement);
+  // That copy is sealed now, so it may move again.
+  void hold_confirmed(CallMember& member);
   void fail(CallMember& member, session::Outcome outcome, const std::string& why);
 
   // WantListener.

@@ -620,6 +620,13 @@ void GetService::on_unconfirmed_pulled(const Placement& placement) {
   settle();
 }
 
+void GetService::on_confirmed(const Placement& placement) {
+  calls_.for_each_member(placement.id, [&](CallMember& member) {
+    if (member.is_replaced && member.ref == placement.ref) loader_.hold_confirmed(member);
+  });
+  on_sealed(placement);
+}
+
 bool GetService::is_wanted_by_stream(const WantedObject& object) {
   for (const Want* want = object.wants; want != nullptr; want = want->next_want) {
     const auto& member = static_cast<const CallMember&>(*want);

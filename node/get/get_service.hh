@@ -104,6 +104,8 @@ class GetService : public RestoreListener {
   // The object came by a hint or a ticket, and is unsealed. It is for the gets that began before
   // its read.
   void on_unconfirmed_pulled(const Placement& placement);
+  // As on_sealed(), for such a copy.
+  void on_confirmed(const Placement& placement);
   // Only a stream's prefetch names a holder.
   static bool is_wanted_by_stream(const WantedObject& object);
   // The batch of pulled copies is over. Clients need not wait for the bookkeeping that follows.

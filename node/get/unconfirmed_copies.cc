@@ -78,7 +78,7 @@ void UnconfirmedCopies::settle(const ObjectId& id, bool is_confirmed) {
   parts_.admission.wake();
   if (is_confirmed && copy && !parts_.lifetimes->covers(copy->placement, CopyArrival::kInMemory) &&
       !store.floors().refuses(id, copy->placement.version)) {
-    return parts_.gets->on_sealed(cluster.reporter.seal_reported(entry->ref));
+    return parts_.gets->on_confirmed(cluster.reporter.seal_reported(entry->ref));
   }
   store.seal_withdrawn(entry->ref);
   cluster.driver.manager().on_seal_failed(id);

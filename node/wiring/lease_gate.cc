@@ -27,6 +27,8 @@ template <class Request>
 std::optional<Wait> wait_of(const NodeParts& parts, const Request& request) {
   if constexpr (OneOf<Request, op::Create, op::PutInline>) {
     if (request.attributes.is_replacing() || !parts.held_put(request.id)) return std::nullopt;
+    // The client then sends a create, which keeps no staging block while it waits.
+    if (std::same_as<Request, op::PutInline>) return Wait{0, Outcome::kNoRoom};
     const uint64_t deadline_ns = std::max(deadline_after_ms(parts.now_ns, request.timeout_ms),
                                           parts.now_ns + PutClaims::kLeastNs);
     return Wait{request.terms.misses_fast() ? 0 : deadline_ns, Outcome::kUnavailable};

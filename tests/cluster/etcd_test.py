@@ -281,7 +281,8 @@ def call(node, *arguments, timeout_ms=1000, text=""):
 
 
 def can_decide(node):
-    return call(node, "rm", "name:never-put").returncode == 0
+    """A delete would wait long for a leader."""
+    return node.cluster()["admitted"] and call(node, "rm", "name:never-put").returncode == 0
 
 
 def etcd_findings(node):
@@ -373,19 +374,21 @@ class Daemons(WithEtcd):
         self.assertIn("problem", etcd_findings(node))
         self.assertIn("NOSPACE", call(node, "doctor").stdout)
         self.assertEqual(call(node, "restart").returncode, 0)
-        wait_until(lambda: "database space exceeded" in call(node, "rm", "name:any").stderr)
+        wait_until(lambda: "database space exceeded" in call(node, "put", "--name", "a", "-").stderr)
 
-    def test_gets_go_on_and_writes_fail_while_etcd_is_away(self):
+    def test_stale_reads_go_on_and_writes_fail_while_etcd_is_away(self):
         _, (holder, reader) = self.start_cluster()
         for name in "before", "stays":
             put(holder, name)
+        reader.configure(stale_reads="allow")
+        reader.process.send_signal(signal.SIGHUP)
         self.etcd.kill(*HOSTS[1:])
-        wait_until(lambda: not can_decide(reader))
+        wait_until(lambda: not reader.cluster()["has_leader"])
         for name in "before", "stays":
             self.assertEqual(get(reader, name), name)
-        for refused in call(reader, "rm", "name:stays"), call(holder, "put", "--name", "new", "-"):
-            self.assertNotEqual(refused.returncode, 0)
-            self.assertIn("etcd", refused.stderr)
+        refused = call(holder, "put", "--name", "new", "-")
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("etcd", refused.stderr)
         self.etcd.start(*HOSTS[1:])
         wait_until(lambda: call(reader, "rm", "name:before").returncode == 0)
         self.assertEqual(get(holder, "before", timeout_ms=100), "")

@@ -149,7 +149,8 @@ TEST(ClusterFaults, a_reader_that_was_frozen_goes_on_and_sees_right_bytes) {
 // memory with others, again and again. Some gets are done before, some never; no other answer
 // counts.
 TEST(ClusterFaults, no_wrong_byte_when_memory_is_reused_under_a_puller_that_stands_still) {
-  TestCluster cluster(1, {"--object-store-memory", "8M", "--pool", "off"});
+  TestCluster cluster(
+      1, {"--object-store-memory", "8M", "--pool", "off", "--node-loss-timeout-s", "1"});
   // Slow enough to be stopped in the middle.
   ClusterNode& reader = cluster.add({"--object-chunk-size", "64K", "--pull-bandwidth", "20M"});
   constexpr int32_t kGetMs = 1'000;
@@ -249,7 +250,7 @@ TEST(ClusterFaults, a_frozen_directory_stops_nobody_who_has_what_he_needs) {
   EXPECT_TRUE(wait_until([&] { return one.is_connected(); }));
 }
 
-TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
+TEST(ClusterFaults, with_two_directories_stale_reads_miss_nothing_while_one_is_away) {
   std::vector<std::unique_ptr<ObjdProcess>> directories;
   std::vector<std::string> addresses;
   for (int i = 0; i < 2; i++) {
@@ -257,7 +258,9 @@ TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
     const Client client = directories.back()->open();
     addresses.push_back(status_of(client).at("cluster").at("directory"));
   }
-  const Flags flags{"--listen", "127.0.0.1:0", "--directory", addresses[0] + "," + addresses[1]};
+  const Flags flags{"--listen",      "127.0.0.1:0",
+                    "--directory",   addresses[0] + "," + addresses[1],
+                    "--stale-reads", "allow"};
   const ClusterNode one(flags);
   const ClusterNode two(flags);
   const auto asks = [](const ClusterNode& node, size_t index) {
@@ -280,7 +283,7 @@ TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
   EXPECT_TRUE(data_of(view) == data);
   const obj_id deleted = id_of("deleted");
   // Without etcd, only the first directory decides.
-  EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_EUNAVAILABLE));
+  EXPECT_THAT(put(two.client, id_of("new"), "data", {}, 0), Gives(OBJ_EUNAVAILABLE));
 
   // The first one is back, knows all by itself, and the second freezes.
   directories[0] = start_directory(addresses[0]);

@@ -68,7 +68,7 @@ def test_without_a_lease_the_error_names_the_setting_and_a_reload_applies_it(
     with pytest.raises(objd.TimedOutError, match="no lease.*stale_reads = allow"):
         reader.store.get("model", BRIEF_S)
     assert "so gets, puts" in reader.call("doctor").stdout
-    assert bytes(view.data) == b"old"
+    assert bytes(view) == b"old"
 
     for setting in "allow", "refuse":
         reader.configure(stale_reads=setting)

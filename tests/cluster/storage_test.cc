@@ -101,7 +101,7 @@ TEST(SpilledElsewhere, what_a_killed_node_had_spilled_is_read_when_it_is_back) {
 
 TEST(SpilledElsewhere, what_was_replaced_while_its_node_was_dead_is_not_seen_when_that_is_back) {
   TempDir directory;
-  TestCluster cluster(1);
+  TestCluster cluster(1, {"--node-loss-timeout-s", "2"});
   ClusterNode& owner = cluster.add({"--spill-directory", directory.path(), "--node-id", "4711"});
   for (uint64_t number = 1; number <= 5; number++) {
     const obj_id id = numbered(number);
@@ -184,7 +184,7 @@ TEST_F(SharedStorage, what_a_node_drains_as_it_ends_is_read_by_another_one) {
 }
 
 TEST_F(SharedStorage, what_is_deleted_while_its_writer_is_dead_stays_deleted) {
-  TestCluster cluster(1);
+  TestCluster cluster(1, {"--node-loss-timeout-s", "2"});
   ClusterNode& writer = cluster.add(shared({"--node-id", "4711"}));
   ClusterNode& other = cluster.add(shared());
   put_and_spill(writer, 1, kMiB);
@@ -204,7 +204,7 @@ TEST_F(SharedStorage, what_is_deleted_while_its_writer_is_dead_stays_deleted) {
 // The node that deletes has no storage, and runs the directory.
 TEST(SpilledElsewhere, a_delete_outlives_a_kill_of_the_holder_and_then_of_the_directory) {
   const TempDir directory;
-  TestCluster cluster(1, {"--node-id", "1"});
+  TestCluster cluster(1, {"--node-id", "1", "--node-loss-timeout-s", "2"});
   const auto start_holder = [&](const std::string& address) {
     return ClusterNode({"--listen", "127.0.0.1:0", "--net-devices", "lo", "--node-id", "2",
                         "--directory", address, "--spill-directory", directory.path()});

@@ -109,6 +109,7 @@ TEST(Tickets, work_while_the_directory_is_frozen) {
   obj_ticket ticket = put_with_ticket(cluster[1].client, "before");
   ASSERT_THAT(obj_get_by_ticket(reader, &ticket, kPatienceMs, 0, &view), Gives(OBJ_OK));
   ticket = put_with_ticket(cluster[1].client, "during");
+  put_with_ticket(cluster[2].client, "own");
   cluster[0].stop();
   obj_request* request = nullptr;
   ASSERT_THAT(
@@ -117,7 +118,7 @@ TEST(Tickets, work_while_the_directory_is_frozen) {
   ASSERT_THAT(obj_wait_all(reader, &request, 1, OBJ_FOREVER, nullptr), Gives(OBJ_OK));
   EXPECT_EQ(data_of(view), "during");
 
-  const std::array ids{id_of("absent"), id_of("during")};
+  const std::array ids{id_of("absent"), id_of("own")};
   std::array<obj_presence, 2> found{};
   EXPECT_THAT(obj_lookup(reader, ids.data(), ids.size(), 100, found.data()), Gives(OBJ_ETIMEOUT));
   EXPECT_EQ(found[0].status, OBJ_ETIMEOUT);

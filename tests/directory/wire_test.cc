@@ -195,7 +195,7 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kHeartbeat, 16, 1},           // a number where there is none
       {Type::kHeartbeat, record + 12, 1},  // reserved
       {Type::kReport, record + 52, 0},     // kind
-      {Type::kReport, record + 52, 5},
+      {Type::kReport, record + 52, 6},
       {Type::kReport, record + 54, 1},
       {Type::kReport, record + 32, 4},           // unknown flag
       {Type::kReport, record + 2 * 64 + 16, 1},  // sizes in a removal

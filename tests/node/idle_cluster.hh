@@ -71,6 +71,7 @@ class IdleCluster {
   static RemoteOptions options() {
     RemoteOptions result;
     result.seed = 1;
+    result.allows_stale_reads = true;  // no leader gives it a lease
     result.directory.addresses = {"directory:1"};
     result.directory.node.node = kSelf;
     result.directory.node.address = "node:1";
@@ -78,6 +79,7 @@ class IdleCluster {
   }
   NodeParts& with_services_of(const NodeParts& node) {
     parts_.self = kSelf;
+    parts_.own_lease.attach(parts_.store.control_header().lease, [] { return 0; });
     parts_.gets = node.gets;
     parts_.prefetcher = node.prefetcher;
     parts_.deleter = node.deleter;

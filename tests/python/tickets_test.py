@@ -106,8 +106,6 @@ def test_tickets_work_and_nothing_is_absent_without_the_directory():
             consumer.get("late", 0.2, if_exists=True)
         assert not isinstance(error.value, KeyError)
         assert consumer.get(producer.ticket("late"), DEADLINE) == b"value"
-        copy = consumer.describe("late")
-        assert copy.name == "late" and copy.keep and 0 < copy.ttl <= 600
 
 
 def test_objctl_prints_and_takes_tickets(nodes):

@@ -150,6 +150,15 @@ TEST_F(Leases, a_subscriber_that_was_shown_the_put_counts_as_its_holder) {
   EXPECT_FALSE(hits(2));
 }
 
+TEST_F(Leases, so_does_a_member_that_has_published_its_replica_and_not_said_so) {
+  const Asked replace{1, node(1).begin_put(id, {}, {.replicas = 3, .is_replacing = true})};
+  ASSERT_TRUE(cluster.run_until([&] { return hits(2); }));
+  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", true);
+  await(replace);
+  ms_of_delete(3);
+  EXPECT_FALSE(hits(2));
+}
+
 TEST_F(Leases, the_end_of_a_scope_waits_only_for_the_holders_of_its_objects) {
   for (const char* const scope : {"held", "other"})
     ASSERT_EQ(outcome(ask(1, op::OpenScope{scope})), Outcome::kOk);

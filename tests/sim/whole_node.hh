@@ -180,8 +180,8 @@ class WholeNode {
 
   // With `may_sleep`, the core runs only after an event or at its deadline, as in the daemon.
   void step(uint64_t now_ns, bool may_sleep = false) {
-    if (frozen_) return;
     now_ns_ = now_ns = own_time(now_ns);
+    if (frozen_) return;
     bool has_event = !workers.is_idle() || journal.has_work() || reads_.in_flight() > 0;
     if (tier && tier->complete(disk_completions_max) > 0) has_event = true;
     workers.step();

@@ -500,7 +500,8 @@ TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
   EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
   EXPECT_LT(took_ms, 10'000U);
   ASSERT_TRUE(cluster.settle());
-  cluster.run_ms(2500);
+  put(2, 3);
+  ASSERT_TRUE(reads(1, 3, {}));  // it learns the address again
   cluster.freeze_directory(true);
   put_unheard(2, 2);
   EXPECT_TRUE(reads(1, 2, {.holder = 2}));

@@ -159,11 +159,12 @@ TEST_F(Window, stays_bounded_for_objects_far_larger_than_it_and_serves_all_reade
   constexpr uint64_t kBytes = 40 * kMiB;
   for (uint32_t id = 0; id < kReaders; id++) store(kReader + id, kBytes);
   store(1, kKiB);
-  start(kHolder, 64 * kKiB).disk_completions_max = 2;
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
   std::vector<Asked> gets;
   for (uint32_t id = kReader; id < kReader + kReaders; id++) start(id, kBytes + kMiB);
-  for (uint32_t id = kReader; id < kReader + kReaders; id++) expect_got(ask(id, 1));  // connects
   for (uint32_t id = kReader; id < kReader + kReaders; id++) gets.push_back(ask(id, id));
+  cluster.run_ms(200);  // all have asked
+  holder().disk_completions_max = 2;
   cluster.after_step = [&] { ASSERT_LE(holder().objects.window_bytes(), RecordWindow::kBytes); };
   expect_got(gets[0]);
   for (const Asked& get : gets) {

@@ -25,7 +25,7 @@ expected=$(checksum < "$folder/there")
 
 # Twice under different names: the second does not fit beside the first, which must make room.
 for name in first second; do
-  "$objctl" put --no-progress --name "$name" "$folder/there" > /dev/null
+  "$objctl" put --cache --no-progress --name "$name" "$folder/there" > /dev/null
   "$objctl" get --no-progress --name "$name" "$folder/back"
   [ "$(stat -c %s "$folder/back")" -eq $((1 << 30)) ] || fail "$name came back in another size"
   [ "$(checksum < "$folder/back")" = "$expected" ] || fail "$name came back with other bytes"

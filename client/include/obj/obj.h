@@ -33,6 +33,7 @@
  *   Silence     If objd is there but does not answer (stopped, starved of CPU), a call gives up
  *               with OBJ_ETIMEOUT 10 s after the time that it was given, or after its start if it
  *               takes none; what it asked for may still happen. Calls with OBJ_FOREVER wait on.
+ *               A delete and the end of a scope give up after 40 s.
  *   Options     NULL means defaults. Otherwise start from OBJ_*_OPTIONS_INIT, which records the
  *               size your program was compiled with, so that older binaries keep working.
  */

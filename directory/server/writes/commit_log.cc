@@ -85,6 +85,8 @@ void CommitLog::on_disconnected(NodeId node) {
   joining_.erase(node);
   for (auto next = entries_.begin(); next != entries_.end();) {
     Entry& entry = next++->second;
+    if (entry.change == 0 && std::ranges::count(entry.record.holders, node) != 0)
+      state_.members().note_publishing(node, entry.record.put.id);
     if (entry.writer != node) continue;
     release_writer(entry);
     advance(PutName(entry.record.put));

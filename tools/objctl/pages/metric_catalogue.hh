@@ -201,10 +201,12 @@ constexpr std::array<FieldMetric, 10> kPoolMetrics = {{
      "Times that it stopped waiting because no node fetched what it offered."},
 }};
 
-constexpr std::array<FieldMetric, 15> kClusterMetrics = {{
+constexpr std::array<FieldMetric, 16> kClusterMetrics = {{
     {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
     {"has_lease", "objd_cluster_has_lease",
      "1 if the lease that this node's reads need runs, else 0."},
+    {"stale_reads", "objd_cluster_stale_reads",
+     "1 if this node serves reads without a lease, else 0."},
     {"admitted", "objd_cluster_admitted", "1 if the leader has admitted this node, else 0."},
     {"refused_connections", "objd_cluster_refused_connections_total",
      "Connections to UCX's ports that did not prove the secret."},
