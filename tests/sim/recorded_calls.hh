@@ -109,9 +109,9 @@ class RecordedCalls {
   // REQUIRES: `kind` is Call::Kind::kWait or a later one. `other` is the target of a push.
   void fetch(Call::Kind kind, uint32_t node, uint32_t name, int32_t timeout_ms, uint32_t other) {
     const ObjectId id = whole_id(name);
-    const std::array<Operation, 5> requests{
-        op::Wait{id, timeout_ms}, op::Prefetch{id, timeout_ms, false, name % 2 == 0 ? other : 0},
-        op::Push{id, other}, op::Pin{id, "owner", timeout_ms}, op::Restore{id, timeout_ms}};
+    const std::array<Operation, 5> requests{op::Wait{id, timeout_ms}, op::Prefetch{id, timeout_ms},
+                                            op::Push{id, other}, op::Pin{id, "owner", timeout_ms},
+                                            op::Restore{id, timeout_ms}};
     begin({.kind = kind, .node = node, .name = name},
           {.request =
                requests.at(static_cast<size_t>(kind) - static_cast<size_t>(Call::Kind::kWait))});

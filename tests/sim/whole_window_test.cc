@@ -158,7 +158,6 @@ TEST_F(Window, stays_bounded_for_objects_far_larger_than_it_and_serves_all_reade
   constexpr uint32_t kReaders = 6;
   constexpr uint64_t kBytes = 40 * kMiB;
   for (uint32_t id = 0; id < kReaders; id++) store(kReader + id, kBytes);
-  store(1, kKiB);
   start(kHolder, 64 * kKiB).disk_completions_max = 0;
   std::vector<Asked> gets;
   for (uint32_t id = kReader; id < kReader + kReaders; id++) start(id, kBytes + kMiB);

@@ -166,7 +166,7 @@ ClaimMessage ClaimService::compare(const ObjectId& id, Version wanted) {
     return {.kind = kRetry, .node = missing->node};
   }
   if (missing != nullptr && shown.version == 0) return {.kind = kLost, .node = missing->node};
-  if (shown.version == wanted) return {.kind = kGranted};
+  if (shown.version == wanted) return {.kind = deletes_.is_undecided(id) ? kRetry : kGranted};
   return {.kind = kTaken,
           .version = shown.version,
           .is_replaced = wanted != 0 && replaces(shown, wanted)};

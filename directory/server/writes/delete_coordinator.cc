@@ -90,6 +90,8 @@ bool DeleteCoordinator::take(NodeId from, const deletes::ReplaceEnded& ended) {
   Delete& open = open_.at(last_number_);
   open.replace = ended.replace;
   open.has_replicas = ended.has_replicas;
+  // The end of its scope may have freed the new put, and no comparison may rest on an older one.
+  if (!std::exchange(open.is_in_freed, true)) freed_[open.request.id]++;
   return true;
 }
 

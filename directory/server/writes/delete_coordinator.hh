@@ -59,6 +59,8 @@ class DeleteCoordinator : public DirectoryService {
   void supersede(const PutName& winner);
   // The table has lost a put that may return: a holder has neither removed it nor owes that.
   bool is_unfinished(const ObjectId& id) const;
+  // A put of the id is deleted or replaced on some node, and the table may still show it.
+  bool is_undecided(const ObjectId& id) const { return freed_.contains(id); }
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
   // Removes the puts that are older than this published one, for a writer that has not asked for
