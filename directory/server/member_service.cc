@@ -585,9 +585,11 @@ void MemberService::take(NodeId from, const membership::Confirm& confirm) {
           const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
           return holder != from && version == put.version && is_trusted && counts(holder);
         });
-    for (const auto& [node, held] : members_.silent_holders(put.id)) {
-      is_held = is_held || (held.put == put.version && !confirm.is_stopping);
-    }
+    // The name of an older put is taken, also if the newer one is lost.
+    Version newest = 0;
+    for (const auto& [node, held] : members_.silent_holders(put.id))
+      newest = std::max(newest, held.put);
+    is_held = is_held || (newest == put.version && !confirm.is_stopping);
     answer.answers.push_back(is_held ? 1 : 0);
   }
   tell(from, answer);

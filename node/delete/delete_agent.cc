@@ -150,10 +150,16 @@ void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
     has_mail_ = true;
     return;
   }
-  const std::string why = open_.at(cookie).is_minority && directory_.has_leader()
-                              ? "the leading directory hears fewer than half of the nodes; start "
-                                "them, or remove dead ones with `objctl forget`"
-                              : directory_.why_no_leader();
+  std::string why = directory_.why_no_leader();
+  if (directory_.has_leader() && open_.at(cookie).is_minority) {
+    why =
+        "the leading directory hears fewer than half of the nodes; start them, or remove dead "
+        "ones with `objctl forget`";
+  } else if (membership_.is_admitted() && !directory_.absent().empty()) {
+    why =
+        "a node that may have the object is silent, and its lease has not ended; repeat the call "
+        "after node_loss_timeout_s, and see `objctl nodes`";
+  }
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
          open_.at(cookie).is_replace() ? why
                                        : "deleted here, but other nodes may keep copies: " + why);

@@ -6,6 +6,7 @@ cdef enum:
     ARRIVAL_MS = 60000
     # How long objd may stay silent after a deadline; the blocking calls of libobj allow the same.
     SILENCE_MS = 10000
+    DELETE_MS = 30000  # objd waits so long for other nodes
 
 # A longer multi-get opens a session of its own. This is half of a session's default pins.
 SHARED_PINS_MAX = 8192
@@ -170,7 +171,7 @@ cdef class Client:
         cdef int status = obj_delete_async(session.client, &value, &request.handle)
         leave_start(thread)
         if status == OBJ_OK:
-            status = self.finish(session, request, 0)
+            status = self.finish(session, request, DELETE_MS)
         if status != OBJ_OK:
             raise failure(status, key)
 

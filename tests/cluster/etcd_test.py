@@ -282,7 +282,7 @@ def call(node, *arguments, timeout_ms=1000, text=""):
 
 def can_decide(node):
     """A delete would wait long for a leader."""
-    return node.cluster()["admitted"] and call(node, "rm", "name:never-put").returncode == 0
+    return metric(node, "admitted") and call(node, "rm", "name:never-put").returncode == 0
 
 
 def etcd_findings(node):

@@ -214,7 +214,7 @@ def test_a_get_with_a_timeout_goes_on_waiting_after_a_restart_of_the_directory(c
 
 
 def test_a_listing_shows_silent_files_and_a_removal_takes_them(cluster):
-    first, second = add(cluster, "16M", "16M", node_loss_timeout_s=600)
+    first, second = add(cluster, "16M", "16M", node_loss_timeout_s=25)
     put(first, SMALL, "here")
     put(second, SMALL, "there")
     with support.stopped(second.store):

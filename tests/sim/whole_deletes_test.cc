@@ -228,6 +228,7 @@ TEST_F(Deletes, reach_a_holder_that_is_late_for_a_restarted_directory) {
   ASSERT_TRUE(cluster.settle());
   node(2).freeze(true);
   restart_directory();
+  cluster.run_ms(500);  // or the delete would be a repeat, whose outcome is unknown
   ASSERT_TRUE(erase(1, 1));
   node(2).freeze(false);
   EXPECT_TRUE(cluster.run_until([&] { return !node(2).holds(whole_id(1)); }, 5000));

@@ -165,11 +165,12 @@ TEST_F(Window, stays_bounded_for_objects_far_larger_than_it_and_serves_all_reade
   cluster.run_ms(200);  // all have asked
   holder().disk_completions_max = 2;
   cluster.after_step = [&] { ASSERT_LE(holder().objects.window_bytes(), RecordWindow::kBytes); };
-  expect_got(gets[0]);
-  for (const Asked& get : gets) {
-    EXPECT_GT(cluster.node(get.node).objects.pulled_bytes(), kBytes / 2) << get.node;
-  }
-  for (const Asked& get : std::span(gets).subspan(1)) expect_got(get);
+  const uint64_t began_ns = cluster.now_ns();
+  const auto has_ended = [&](const Asked& get) { return cluster.node(get.node).answer(get.tag); };
+  ASSERT_TRUE(cluster.run_until([&] { return std::ranges::any_of(gets, has_ended); }));
+  const uint64_t first_ns = cluster.now_ns() - began_ns;
+  for (const Asked& get : gets) expect_got(get);
+  EXPECT_LT(cluster.now_ns() - began_ns, 2 * first_ns) << "one after another would take six times";
   expect_empty_window();
 }
 
