@@ -589,7 +589,9 @@ void MemberService::take(NodeId from, const membership::Confirm& confirm) {
     Version newest = 0;
     for (const auto& [node, held] : members_.silent_holders(put.id))
       newest = std::max(newest, held.put);
-    is_held = is_held || (newest == put.version && !confirm.is_stopping);
+    const auto is_newer = [&](NodeId, Version other, const Copy&) { return other > put.version; };
+    is_held = is_held || (newest == put.version && !confirm.is_stopping &&
+                          !state_.holdings().has_put(put.id, is_newer));
     answer.answers.push_back(is_held ? 1 : 0);
   }
   tell(from, answer);
