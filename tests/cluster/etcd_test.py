@@ -374,7 +374,8 @@ class Daemons(WithEtcd):
         self.assertIn("problem", etcd_findings(node))
         self.assertIn("NOSPACE", call(node, "doctor").stdout)
         self.assertEqual(call(node, "restart").returncode, 0)
-        wait_until(lambda: "database space exceeded" in call(node, "put", "--name", "a", "-").stderr)
+        wait_until(lambda: "database space exceeded"
+                   in call(node, "put", "--name", "any", "-").stderr)
 
     def test_stale_reads_go_on_and_writes_fail_while_etcd_is_away(self):
         _, (holder, reader) = self.start_cluster()

@@ -133,5 +133,7 @@ def test_deletes_and_scope_ends_without_a_leader_are_unknown(nodes):
     calls = [support.Background(each) for each in (
         lambda: store.delete("a"), lambda: store.delete_many(["b", "c"], return_exceptions=True)[1],
         lambda: asyncio.run(store.aio.delete("d")), scope.end)]
+    for each in calls:
+        each.join(2 * support.DEADLINE)  # they wait 30 s for a leader
     for error in [each.result() for each in calls]:
         assert isinstance(error, objd.UnavailableError) and error.outcome_unknown
