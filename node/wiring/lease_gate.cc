@@ -17,30 +17,30 @@ using session::Outcome;
 template <class Kind, class... Kinds>
 concept OneOf = (std::same_as<Kind, Kinds> || ...);
 
-struct Wait {
+struct Patience {
   uint64_t deadline_ns;
   Outcome failure;
 };
 
 // A poll reads nothing but this node's copy, and that copy would make a put fail.
 template <class Request>
-std::optional<Wait> wait_of(const NodeParts& parts, const Request& request) {
+std::optional<Patience> wait_of(const NodeParts& parts, const Request& request) {
   if constexpr (OneOf<Request, op::Create, op::PutInline>) {
     if (request.attributes.is_replacing() || !parts.held_put(request.id)) return std::nullopt;
     // The client then sends a create, which keeps no staging block while it waits.
-    if (std::same_as<Request, op::PutInline>) return Wait{0, Outcome::kNoRoom};
+    if (std::same_as<Request, op::PutInline>) return Patience{0, Outcome::kNoRoom};
     const uint64_t deadline_ns = std::max(deadline_after_ms(parts.now_ns, request.timeout_ms),
                                           parts.now_ns + PutClaims::kLeastNs);
-    return Wait{request.terms.misses_fast() ? 0 : deadline_ns, Outcome::kUnavailable};
+    return Patience{request.terms.misses_fast() ? 0 : deadline_ns, Outcome::kUnavailable};
   } else if constexpr (OneOf<Request, op::Get, op::GetNewer, op::Wait, op::Pin, op::Restore>) {
     if constexpr (std::same_as<Request, op::Get>) {
       if (request.call != 0) return std::nullopt;  // its call has passed
     }
     if (request.timeout_ms != 0)
-      return Wait{deadline_after_ms(parts.now_ns, request.timeout_ms), Outcome::kTimeout};
-    if (parts.held_put(request.id)) return Wait{0, Outcome::kUnavailable};
+      return Patience{deadline_after_ms(parts.now_ns, request.timeout_ms), Outcome::kTimeout};
+    if (parts.held_put(request.id)) return Patience{0, Outcome::kUnavailable};
   } else if constexpr (std::same_as<Request, op::CallWait>) {
-    return Wait{deadline_after_ms(parts.now_ns, request.timeout_ms), Outcome::kTimeout};
+    return Patience{deadline_after_ms(parts.now_ns, request.timeout_ms), Outcome::kTimeout};
   }
   return std::nullopt;
 }
@@ -58,7 +58,7 @@ void shorten_timeout(Request& request, uint64_t left_ns) {
 }  // namespace
 
 bool LeaseGate::keep(const Caller& caller, uint32_t tag, const Operation& operation) {
-  const std::optional<Wait> wait =
+  const std::optional<Patience> wait =
       std::visit([this](const auto& request) { return wait_of(parts_, request); }, operation);
   if (!wait) return false;
   if (wait->deadline_ns <= parts_.now_ns) {
