@@ -285,7 +285,8 @@ restored. To spill or restore many objects, use *obj_spill_async*() and *obj_res
 # DELETING AND PINNING
 
 A put that follows a delete is kept, also if this node makes it without waiting for *obj_delete_async*(). A delete
-returns OBJ_EUNAVAILABLE if no leading directory could be reached or the delete could not be made durable.
+returns OBJ_EUNAVAILABLE if no leading directory could be reached or the delete could not be made durable. It has then
+removed nothing, unless *obj_outcome_unknown*() is true.
 
 ; obj.h from obj_delete
 

@@ -47,7 +47,7 @@ These options may come before or after the command.
 
 # COMMANDS
 
-*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*] [*--if-version* _VERSION_] [*--no-progress*]
+*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*] [*--if-version* _VERSION_] [*--no-inherit*] [*--no-progress*]
 	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
 	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
@@ -60,6 +60,10 @@ These options may come before or after the command.
 	With *--replace*, the object takes the place of the one with its id on all nodes. Readers get the old one or
 	the new one, and after the put only the new one. *--if-version* replaces only that version, which *lookup --json*
 	prints, and 0 succeeds only if there is no object. It fails if the object is lost. A put without it ends the loss.
+
+	A replace inherits the old object's replicas, durability and scope, unless the options name them. With *--no-inherit* it
+	has only its own options, like a new object. It never inherits a TTL or *--cache*. The files of a folder, and the
+	replace of a file that is stored in parts, inherit nothing.
 
 	The name is stored with the object. objctl refuses a name of more than 1024 bytes.
 
@@ -144,7 +148,7 @@ These options may come before or after the command.
 	objctl may skip values, but never misses the last one. If the object is absent or deleted, it waits for the next
 	put. *--timeout* applies to each value, and the command fails when it expires.
 
-*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*]
+*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--replicas* _N_] [*--durable*] [*--replace*] [*--no-inherit*]
 	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
 	and the object's data is the concatenation of these files. The options are those of *put*, and apply to every
 	object. If an id repeats, its later lines fail; with *--replace* the last one counts. See LISTS.
@@ -200,6 +204,7 @@ These options may come before or after the command.
 	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
 	Deleting an object that does not exist succeeds. The objects are deleted as one batch, so they share the
 	wait for other nodes. The name of a folder fails with advice if it ends in a slash, and otherwise gets a warning.
+	Without a leader, the command fails and deletes nothing.
 
 	*--prefix* deletes the objects of the whole cluster whose name begins with _TEXT_, page by page, and prints
 	how many it deleted, the missing and lost ones included. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
@@ -301,7 +306,7 @@ These options may come before or after the command.
 	A node near its _memory_limit_ first evicts objects that it may drop, to make room.
 
 	The command fails, and the old daemon goes on, if the new program or its configuration is bad, if the node is
-	draining, or if a put or delete still waits for storage or other nodes after 3 s (1 s without a leader).
+	draining, or if a put or delete still waits for storage or for other nodes' copies after 3 s.
 	It also fails for a change of
 	_socket_, _object_store_memory_, _huge_pages_, _objects_max_, _fallback_directory_, _fallback_capacity_,
 	_node_id_, _listen_, _directory_listen_, _embedded_directory_, _transport_, _rdma_device_ or _state_directory_,

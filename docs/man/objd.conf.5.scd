@@ -310,7 +310,7 @@ Lists
 *hints_max* = auto | _COUNT_
 	For how many objects of other nodes this node remembers the holder, so that reads need not ask the
 	directory. Give twice the number of objects that the node reads; *objctl status* shows how often hints were
-	right. Each takes 12 bytes of *memory_limit*, and 0 turns hints off. Default: auto, which is four times
+	right. Each takes 8 bytes of *memory_limit*, and 0 turns hints off. Default: auto, which is four times
 	*objects_max*, from 262,144 to 2,097,152, and less under a tight *memory_limit*.
 
 *failure_domain* = _NAME_
