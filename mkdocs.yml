@@ -70,9 +70,7 @@ nav:
       - Cluster:
           - Directory: docs/internals/directory.md
           - Leader and members: docs/internals/leader.md
-          - Puts and turns: docs/internals/puts.md
-          - Deletes, scopes and owners: docs/internals/deletes.md
-          - Replaces: docs/internals/replace.md
+          - Writes, scopes and owners: docs/internals/writes.md
           - Replicas, moves and losses: docs/internals/replicas.md
           - Listings, gaps and folders: docs/internals/folders.md
           - Decision stores and the journal: docs/internals/decision_stores.md

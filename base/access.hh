@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/access.hh -- the rule for what a client may change. See docs/internals/deletes.md.
+// base/access.hh -- the rule for what a client may change. See docs/internals/writes.md.
 #pragma once
 
 #include <cstdint>

@@ -11,10 +11,6 @@ namespace obj {
 
 // Nanoseconds since 1970, by the fastest clock of the cluster. 0: none.
 using Version = uint64_t;
-// In a cluster, it is set in the version of each replace, and of each other put that waits for
-// replicas or for storage.
-inline constexpr Version kPendingBit = 4096;
-
 // Starts at the wall clock and then runs with the monotonic clock, so it never steps back. When it
 // observes a later version, it runs on from there. Whatever a process stamps after it has observed
 // a version is therefore newer, however the machines' clocks differ.

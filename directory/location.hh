@@ -2,7 +2,9 @@
 // directory/location.hh -- what is known of an object, its copies and the nodes that hold them.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -18,6 +20,10 @@ namespace obj::directory {
 
 using NodeId = uint32_t;
 inline constexpr NodeId kNoNode = 0;
+
+inline bool has_node(std::span<const NodeId> nodes, NodeId node) {
+  return std::ranges::find(nodes, node) != nodes.end();
+}
 
 using NodeRef = SourceNode;
 

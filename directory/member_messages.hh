@@ -59,18 +59,6 @@ struct Ready {
   static auto fields(auto& m) { return std::tie(m.has_hidden_copies, m.has_dropped); }
 };
 
-// Answers Flush, behind the node's pending reports, subscriptions and removals from storage.
-struct Flushed {
-  uint64_t round = 0;
-
-  static auto fields(auto& m) { return std::tie(m.round); }
-};
-
-// The node has given up a record that may return after a crash. A delete would not involve it.
-struct FlushWanted {
-  static auto fields(auto& /*m*/) { return std::tie(); }
-};
-
 // The node asks for a lease.
 struct Renew {
   LeaseTime sent{};
@@ -130,8 +118,7 @@ struct Inherited {
   static auto fields(auto& m) { return std::tie(m.members, m.tombstones); }
 };
 
-using ToLeader = std::variant<Hello, Ready, Flushed, FlushWanted, Goodbye, Forget, Confirm,
-                              Inherited, Restarting, Renew>;
+using ToLeader = std::variant<Hello, Ready, Goodbye, Forget, Confirm, Inherited, Restarting, Renew>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -168,12 +155,6 @@ struct Renewed {
 
   bool is_valid() const { return lease_ms >= 100; }
   static auto fields(auto& m) { return std::tie(m.sent, m.lease_ms); }
-};
-
-struct Flush {
-  uint64_t round = 0;
-
-  static auto fields(auto& m) { return std::tie(m.round); }
 };
 
 // Answers a Goodbye when the store has it.
@@ -215,8 +196,8 @@ struct Stored {
   static auto fields(auto& m) { return std::tie(m.mark); }
 };
 
-using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Left, Forgotten, Confirmed,
-                            More, Owed, Restarting, Stored, Renewed>;
+using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Left, Forgotten, Confirmed, More,
+                            Owed, Restarting, Stored, Renewed>;
 
 }  // namespace membership
 }  // namespace obj::directory

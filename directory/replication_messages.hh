@@ -188,13 +188,11 @@ struct Order {
   Action action = Action::kCancel;
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
-  uint64_t bytes = 0;                            // that the new copy takes
-  std::optional<directory::PutSource> source{};  // kKeepForPut
-  bool is_urgent = false;                        // the object is kept, and its node stops
+  uint64_t bytes = 0;      // that the new copy takes
+  bool is_urgent = false;  // the object is kept, and its node stops
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.stamp_ns, m.terms, m.bytes, m.source,
-                    m.is_urgent);
+    return std::tie(m.id, m.origin, m.number, m.action, m.stamp_ns, m.terms, m.bytes, m.is_urgent);
   }
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/scope_record.hh -- the leader's decisions about a scope, as they are sent and stored.
 //
-// See docs/internals/deletes.md.
+// See docs/internals/writes.md.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/tombstone.hh -- names the puts that a delete removes. See docs/internals/deletes.md.
+// directory/tombstone.hh -- names the puts that a delete removes. See docs/internals/writes.md.
 #pragma once
 
 #include <cstdint>
@@ -11,12 +11,12 @@
 
 namespace obj::directory {
 
-// One put, unless two nodes have stamped the same version. Replacing puts of one id never share
-// one.
+// One put. The leader's grants give the puts of a name rising versions.
 struct PutName {
   ObjectId id{};
   Version version = 0;
 
+  bool has_valid_version() const { return version != 0 && version <= VersionClock::kObservedMax; }
   static auto fields(auto& m) { return std::tie(m.id, m.version); }
   friend auto operator<=>(const PutName&, const PutName&) = default;
 };

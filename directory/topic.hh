@@ -19,24 +19,20 @@ namespace obj::directory {
 
 // The numbers are part of the wire format.
 enum class Topic : uint8_t {
-  kDeletes = 0,
+  kWrites = 0,
   kNames = 1,
   kScopes = 2,
   kReplicas = 3,
-  kClaims = 4,
-  kLosses = 5,
-  kProgress = 6,
-  kMembers = 7,
-  kRoom = 8,
-  kCommits = 9,
-  kTurns = 10,
+  kLosses = 4,
+  kProgress = 5,
+  kMembers = 6,
+  kRoom = 7,
 };
-inline constexpr size_t kTopics = 11;
+inline constexpr size_t kTopics = 8;
 
 // Nodes and standbys ignore each other's messages of these topics.
 inline constexpr bool needs_leader(Topic topic) {
-  return topic == Topic::kDeletes || topic == Topic::kScopes || topic == Topic::kClaims ||
-         topic == Topic::kMembers || topic == Topic::kCommits || topic == Topic::kTurns;
+  return topic == Topic::kWrites || topic == Topic::kScopes || topic == Topic::kMembers;
 }
 
 // The greatest size of one message of a topic.

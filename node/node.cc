@@ -605,7 +605,7 @@ std::string Node::settle() {
     const uint64_t until_ns = began_ns + (is_leaderless ? kLeaderlessNs : kStopPatienceNs);
     const bool is_late = monotonic_ns() >= until_ns;
     // objrun brings a new leader only by this restart.
-    if (is_late && is_leaderless) cluster_->objects().deletes.give_up_all();
+    if (is_late && is_leaderless) core_.parts().writes->give_up_unrepeatable();
     const std::string why = handover().why_busy();
     if (why.empty()) return {};
     if (is_late) return why + ": try again when that has ended";

@@ -43,7 +43,6 @@
 #include "store/staged_objects.hh"
 #include "store/store_listener.hh"
 #include "store/succession.hh"
-#include "store/version_floors.hh"
 #include "store/withheld_objects.hh"
 
 namespace obj {
@@ -98,7 +97,6 @@ class ObjectStore {
   // Stamps clients' objects when they are sealed, and observes the versions of all others.
   VersionClock& clock() { return inventory_.puts().clock(); }
   // Whoever makes an earlier put readable here must ask it first.
-  VersionFloors& floors() { return floors_; }
 
   // ---- creating ---------------------------------------------------------------------------------
   // Reserves memory and a slot. Where needed, it evicts clean objects, and moves objects that
@@ -279,7 +277,6 @@ class ObjectStore {
   SpillChoice spill_choice_;
   FileResidents file_;
   ReserveResidents reserve_;
-  VersionFloors floors_;
 };
 
 }  // namespace obj

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// store/staged_objects.hh -- the replacing puts that are filled beside the objects with their ids.
+// store/staged_objects.hh -- the puts that no reader may find yet: replacing ones, which are filled
+// beside the objects with their ids, and those that wait for their copies.
 #pragma once
 
 #include <cstdint>
@@ -39,6 +40,15 @@ class StagedObjects {
     entry.is_staged = false;
     entry.is_indexed = true;
     inventory_.table().link(ref.slot);
+  }
+  // The reverse. REQUIRES: it is unsealed, and in the index.
+  void unlink(ObjectRef ref) {
+    inventory_.unlink(ref.slot);
+    inventory_.entry(ref.slot).is_staged = true;
+  }
+  // REQUIRES: find(), and they have the same name and retention as those that it has.
+  void set_attributes(ObjectRef ref, const AttributesRef& attributes) {
+    inventory_.puts()[ref.slot].attributes = attributes;
   }
   // Lets other nodes read the filled object as that put, and gives it to kStagedSession.
   // REQUIRES: find().

@@ -83,11 +83,11 @@ class Operations {
   }
 
   uint64_t known_deletes() {
-    for (uint64_t count = 0; count < kRepeats; count++) erase(put(1, {}), true);
+    for (uint64_t count = 0; count < kRepeats; count++) erase(put(1, {}));
     return kRepeats;
   }
   uint64_t unknown_deletes() {
-    for (uint64_t count = 0; count < kRepeats; count++) erase(next_id(), false);
+    for (uint64_t count = 0; count < kRepeats; count++) erase(next_id());
     return kRepeats;
   }
 
@@ -96,7 +96,7 @@ class Operations {
     const NodeId count = size_ / 100;
     for (NodeId node = size_ - count + 1; node <= size_; node++) nodes_.kill(node);
     nodes_.run();
-    erase(put(1, {}), true);
+    erase(put(1, {}));
     size_ -= count;
     return count;
   }
@@ -143,14 +143,10 @@ class Operations {
     nodes_.run(kObjects);
     return kObjects;
   }
-  void erase(const ObjectId& id, bool is_own) {
-    const deletes::Request request{
-        .cookie = last_id_,
-        .id = id,
-        .called = nodes_.clock(),
-        .expires = VersionClock::kObservedMax,
-        .own = {.put = is_own ? ScriptedNodes::kPutVersion : 0, .is_primary = is_own}};
-    nodes_.tell(1, Topic::kDeletes, deletes::ToLeader(request));
+  void erase(const ObjectId& id) {
+    nodes_.claimed = id;
+    nodes_.tell(1, Topic::kWrites,
+                writes::ToLeader(writes::Claims{{{id, writes::Claim::Kind::kDelete}}}));
     nodes_.run(1);
   }
 

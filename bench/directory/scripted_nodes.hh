@@ -18,7 +18,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/fields.hh"
-#include "directory/delete_messages.hh"
+#include "directory/write_messages.hh"
 #include "directory/member_messages.hh"
 #include "directory/replication_messages.hh"
 #include "directory/scope_message.hh"
@@ -110,6 +110,8 @@ class ScriptedNodes : private MessageTransport {
   }
   ServerCost take_cost() { return std::exchange(cost_, {}); }
 
+  ObjectId claimed{};  // by the one claim that is in flight
+
  private:
   static constexpr uint64_t kArenaBytes = uint64_t{1} << 40;
 
@@ -166,7 +168,7 @@ class ScriptedNodes : private MessageTransport {
     const auto* const topic = std::get_if<wire::TopicMessage>(&message);
     if (topic == nullptr) return;
     if (topic->topic == Topic::kMembers) take_all<membership::ToNode>(mail.node, topic->body);
-    if (topic->topic == Topic::kDeletes) take_all<deletes::ToNode>(mail.node, topic->body);
+    if (topic->topic == Topic::kWrites) take_all<writes::ToNode>(mail.node, topic->body);
     if (topic->topic == Topic::kScopes) take_all<ScopeMessage>(mail.node, topic->body);
     if (topic->topic == Topic::kReplicas) take_all<replication::ToNode>(mail.node, topic->body);
   }
@@ -193,21 +195,28 @@ class ScriptedNodes : private MessageTransport {
     kill(node);
     ends_++;
   }
-  void obey(NodeId node, const membership::Flush& flush) {
-    tell(node, Topic::kMembers, membership::ToLeader(membership::Flushed{flush.round}));
-  }
   void obey(NodeId node, const FreeOrder& /*order*/) {
-    tell(node, Topic::kDeletes, deletes::ToLeader(deletes::Applied{1, true}));
+    tell(node, Topic::kWrites, writes::ToLeader(writes::Applied{1, true}));
   }
-  void obey(NodeId node, const deletes::OrderRun& orders) {
-    const deletes::Applied applied{static_cast<uint32_t>(orders.size()), true};
-    tell(node, Topic::kDeletes, deletes::ToLeader(applied));
+  void obey(NodeId node, const writes::Orders& orders) {
+    const writes::Applied applied{static_cast<uint32_t>(orders.items.size()), true};
+    tell(node, Topic::kWrites, writes::ToLeader(applied));
   }
-  void obey(NodeId /*node*/, const deletes::DoneRun& answers) { ends_ += answers.size(); }
-  void obey(NodeId /*node*/, const deletes::Answer& answer) {
-    OBJ_CHECK(answer.outcome == deletes::Answer::Outcome::kDone);
+  void obey(NodeId node, const writes::Answers& answers) {
+    answers.others.empty() ? obey(node, writes::Verdict{.id = claimed})
+                           : obey(node, answers.others[0]);
+  }
+  void obey(NodeId node, const writes::Verdict& verdict) {
+    if (verdict.is_wait()) return;
+    if (verdict.kind == writes::Verdict::Kind::kDecide) {
+      const writes::Replies decided{writes::Reply::kDecided, {{verdict.id, clock() + 1}}};
+      return tell(node, Topic::kWrites, writes::ToLeader(decided));
+    }
+    OBJ_CHECK(verdict.kind == writes::Verdict::Kind::kGranted);
+    tell(node, Topic::kWrites, writes::ToLeader(writes::Ends{writes::End::kEnded, {verdict.id}}));
     ends_++;
   }
+  void obey(NodeId /*node*/, const writes::Steps& steps) { ends_ += steps.items.size(); }
   void obey(NodeId node, const ScopeFlush& flush) {
     tell(node, Topic::kScopes, ScopeMessage(flush));
   }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/attributes.hh"
+#include "base/inherited_attributes.hh"
 #include "client/api/client.hh"
 #include "client/options_struct.hh"
 #include "client/session/layout.hh"
@@ -36,22 +37,35 @@ Status check_replace(const obj_put_options& options) {
   return OBJ_OK;
 }
 
+Inherits inherits_of_put(const obj_put_options& options) {
+  if ((options.flags & kReplacingFlags) == 0) return 0;
+  const bool names_durability = (options.flags & (OBJ_PUT_DURABLE | OBJ_PUT_NOT_DURABLE)) != 0;
+  const bool keeps_ttl = (options.flags & OBJ_PUT_KEEP_TTL) != 0 && options.ttl_ms == 0;
+  return (options.replicas == 0 ? kInheritReplicas : 0) |
+         (names_durability ? 0 : kInheritDurability) |
+         (options.scope == nullptr ? kInheritScope : 0) | (keeps_ttl ? kInheritTtl : 0);
+}
+
 session::PutTerms terms_of_put(const obj_put_options& options) {
   using session::PutTerms;
   return {options.if_version,
           ((options.flags & OBJ_PUT_MISS_FAST) != 0 ? PutTerms::kMissFast : 0) |
-              ((options.flags & OBJ_PUT_IF_VERSION) != 0 ? PutTerms::kIfVersion : 0)};
+              ((options.flags & OBJ_PUT_IF_VERSION) != 0 ? PutTerms::kIfVersion : 0) |
+              (uint64_t{inherits_of_put(options)} << PutTerms::kInheritsShift)};
 }
 
 Status check_lifetime(const obj_put_options& options) {
   constexpr uint32_t kKnownFlags = OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE |
                                    OBJ_PUT_DURABLE | kReplacingFlags | OBJ_PUT_VISIBLE |
-                                   OBJ_PUT_MISS_FAST;
+                                   OBJ_PUT_MISS_FAST | OBJ_PUT_NOT_DURABLE | OBJ_PUT_KEEP_TTL;
   if ((options.flags & ~kKnownFlags) != 0) {
     return fail(OBJ_EINVAL, "put options: unknown flags 0x%x", options.flags & ~kKnownFlags);
   }
   if (options.reserved != 0) {
     return fail(OBJ_EINVAL, "put options: `reserved` is not 0: start from OBJ_PUT_OPTIONS_INIT");
+  }
+  if ((options.flags & OBJ_PUT_DURABLE) != 0 && (options.flags & OBJ_PUT_NOT_DURABLE) != 0) {
+    return fail(OBJ_EINVAL, "put options: durable and not durable exclude each other: choose one");
   }
   const bool is_cache = (options.flags & OBJ_PUT_CACHE) != 0;
   if (is_cache && (options.flags & OBJ_PUT_KEEP) != 0) {

@@ -103,7 +103,7 @@ OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer, uint64_t* 
 OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t timeout_ms,
                                  obj_view& view, GetHints hints) {
   Order order{Order::Kind::kGet};
-  order.hints = under_floor(client, id, hints);
+  order.hints = hints;
   order.id = id;
   switch (client.reader().try_view(id, view)) {
     case LocalReader::Attempt::kViewed: {

@@ -13,7 +13,6 @@
 #include "client/calls/get_calls.hh"
 #include "client/calls/lookup_calls.hh"
 #include "client/calls/range_batch.hh"
-#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 namespace {
@@ -209,8 +208,7 @@ void DirectCall::finish(Transfer& transfer, std::span<const Group> groups) {
     const std::span<const Read> its = reads.first(group.ranges.size());
     reads = reads.subspan(its.size());
     const Read& first = its.front();
-    if (!first.head.is_hit() || !table_.accepts(group.key, first.head.version) ||
-        !process_floors.take(group.key, first.head.version)) {
+    if (!first.head.is_hit()) {
       if (transfer.is_started) note_miss(group);
       continue;
     }

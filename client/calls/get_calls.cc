@@ -7,7 +7,6 @@
 #include "client/calls/blocking_run.hh"
 #include "client/calls/fallback_calls.hh"
 #include "client/session/hello.hh"
-#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 
@@ -52,11 +51,6 @@ ScopeId scope_of_job() {
   return name != nullptr && *name != '\0' ? scope_id_of(name) : kNoScope;
 }
 
-GetHints under_floor(const Client& client, const ObjectId& id, GetHints hints) {
-  if (hints.holder == 0 && process_floors.of(HintKey(id)) != 0) hints.holder = client.node();
-  return hints;
-}
-
 Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
                   LocalReader::Attempt attempt, obj_view& view, GetHints hints) {
   if (attempt == LocalReader::Attempt::kNoCell) return report_no_cell(client);
@@ -67,7 +61,7 @@ Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
   order.deadline_ns = deadline_of_call(timeout_ms);
   order.timeout_ms = timeout_ms;
   order.pin_cell = *cell;
-  order.hints = under_floor(client, id, hints);
+  order.hints = hints;
   const auto finished = run(client, order);
   if (!finished) return finished.error();
   return fill_view(client, **finished, view);

@@ -60,8 +60,4 @@ inline GetHints hints_from(uint32_t flags, uint32_t holder) {
 Status fill_view(Client& client, const Operation& operation, obj_view& view);
 Status fill_view(Client& client, uint32_t cell, const session::Completion& answer, obj_view& view);
 
-// objd does not know this process's floors. If the id has one, the result names this node as the
-// holder, so that objd asks the directory and follows no hint or guess.
-GetHints under_floor(const Client& client, const ObjectId& id, GetHints hints);
-
 }  // namespace obj::client

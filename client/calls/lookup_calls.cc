@@ -7,7 +7,6 @@
 #include "client/calls/answers.hh"
 #include "client/calls/batch_results.hh"
 #include "client/calls/get_calls.hh"
-#include "client/direct/process_floors.hh"
 
 namespace obj::client {
 namespace {
@@ -56,7 +55,7 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   std::ranges::reverse(ids_);
   if (misses_.size() > 1) number_ = next_batch_number();
   versions.empty() ? answers_.resize(misses_.size()) : versioned_.resize(misses_.size());
-  const bool wants_names = !misses_.empty() && !(holders.empty() && versions.empty());
+  const bool wants_names = !misses_.empty() && !holders.empty();
   if (wants_names && client.direct().connections.mode() != DirectMode::kOff) {
     named_.resize((misses_.size() - 1) / session::kVersionedLookupIdsMax + 1);
   }
@@ -94,16 +93,10 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
   if (!named_.empty()) note_holders(entry, operation.order());
 }
 
-// The floors of the process outlast a restart of objd.
 void LookupBatch::note_holders(size_t entry, const Order& order) {
   const session::LookupHolders& named = *order.holders;
-  for (size_t i = 0; i < order.lookups; i++) {
-    if (!holders_.empty()) {
-      holders_[misses_[entry + i]] = {named.nodes[i], (named.absent >> i & 1) != 0};
-    } else if ((named.replacing >> i & 1) != 0) {
-      process_floors.take(HintKey(id_of(ids_[entry + i])), versions_[entry + i]);
-    }
-  }
+  for (size_t i = 0; i < order.lookups; i++)
+    holders_[misses_[entry + i]] = {named.nodes[i], (named.absent >> i & 1) != 0};
 }
 
 // For the local objects that objd was asked about. It has counted them in the opposite order.

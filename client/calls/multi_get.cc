@@ -175,7 +175,7 @@ std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
 void MultiGet::name(const Member& member, Order& order) const {
   const Ticket& target = *targets_[member.index];
   order.id = target.id;
-  order.hints = under_floor(client_, target.id, hints_from(flags_, target.node));
+  order.hints = hints_from(flags_, target.node);
 }
 
 size_t MultiGet::next_get(Order& order) {

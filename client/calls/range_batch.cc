@@ -85,8 +85,6 @@ void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
     objects_.push_back({entries_.size()});
   }
   objects_.back().entry_count++;
-  // An older put at a hinted holder does not show that this version is gone.
-  if (if_version != 0) advise(0, if_version);
   round_.push_back(entries_.size());
   entries_.push_back({&range, objects_.size() - 1, first_window(range), place, if_version});
 }

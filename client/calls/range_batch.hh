@@ -113,11 +113,7 @@ class RangeBatch {
   // REQUIRES: the ranges of one id are added one after the other.
   void add(obj_range& range, BufferPlace place = {}, uint64_t if_version = 0);
   // These two follow the last add() of an id. See session::RangeAdvice.
-  void advise(uint32_t ticket_node, uint64_t version_min) {
-    session::RangeAdvice& advice = objects_.back().advice;
-    advice.ticket.node = ticket_node;
-    advice.version_min = std::max(advice.version_min, version_min);
-  }
+  void advise(uint32_t ticket_node) { objects_.back().advice.ticket.node = ticket_node; }
   void resume(const DirectAttempt& attempt);
   // For the request of the last fill().
   uint32_t request_flags() const;
@@ -145,7 +141,7 @@ class RangeBatch {
     for (const Object& object : objects_) {
       const Entry& first = entries_[object.first_entry];
       if (first.range->status != OBJ_OK || !object.put) continue;
-      visit(first.range->id, object.holder.node, object.put->version, first.done_bytes);
+      visit(object.holder.node, first.done_bytes);
     }
   }
   // REQUIRES: the range has failed.

@@ -16,7 +16,6 @@
 #include "client/calls/batch_results.hh"
 #include "client/calls/direct_call.hh"
 #include "client/calls/get_calls.hh"
-#include "client/direct/process_floors.hh"
 #include "client/local/pinned_copies.hh"
 
 namespace obj::client {
@@ -297,8 +296,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
                  version_for(range, ranges, options));
     }
     const obj_range* const first = group.front();
-    batch_.advise(ticket_node(client, options, index_of(first)),
-                  process_floors.of(HintKey(id_of(first->id))));
+    batch_.advise(ticket_node(client, options, index_of(first)));
     const auto tried = std::ranges::lower_bound(misses.attempts, first, {}, &DirectAttempt::range);
     if (tried != misses.attempts.end() && tried->range == first) batch_.resume(*tried);
   }
@@ -401,8 +399,7 @@ bool RangeCall::release() {
 // Connections are not worth a failure, so a lack of memory only delays them.
 void RangeCall::note_holders() try {
   HolderHints& hints = client_.direct().hints;
-  batch_.for_each_read([&](const obj_id& id, uint32_t node, Version version, uint64_t size_bytes) {
-    process_floors.take(HintKey(id_of(id)), version);  // as after a lookup
+  batch_.for_each_read([&](uint32_t node, uint64_t size_bytes) {
     hints.on_read(node);
     if (node == 0) return;
     const auto known = std::ranges::find(*nodes_, node, &NodesRead::value_type::first);

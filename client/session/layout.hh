@@ -119,9 +119,8 @@ static_assert(kVersionedLookupIdsMax * sizeof(VersionedPresence) <= kOptionsBloc
 // Follows the results of a kLookup in its options block, if objd has a DirectMode. All are by the
 // id's place in the request.
 struct LookupHolders {
-  uint64_t replacing;             // 0: a bit for each id whose put is a replace
-  uint32_t nodes[kLookupIdsMax];  // 8: another node that has it in memory, or 0
-  uint64_t absent;  // 264: a bit for each id that is neither found nor lost; only with a HintTable
+  uint32_t nodes[kLookupIdsMax];  // 0: another node that has it in memory, or 0
+  uint64_t absent;  // 256: a bit for each id that is neither found nor lost; only with a HintTable
 };
 inline constexpr uint32_t kLookupHoldersOffset = kLookupIdsMax * sizeof(Presence);
 static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes);
@@ -130,8 +129,11 @@ static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes
 struct PutTerms {
   static constexpr uint64_t kMissFast = 1;   // it waits for no leader and no failed node
   static constexpr uint64_t kIfVersion = 2;  // of a replacing put
+  static constexpr unsigned kInheritsShift = 8;
 
   [[nodiscard]] bool misses_fast() const { return (flags & kMissFast) != 0; }
+  // What a replacing put has not named: see base/inherited_attributes.hh.
+  [[nodiscard]] uint8_t inherits() const { return static_cast<uint8_t>(flags >> kInheritsShift); }
   // The version that the object must have; 0: there must be none.
   [[nodiscard]] std::optional<uint64_t> condition() const {
     return (flags & kIfVersion) != 0 ? std::optional(if_version) : std::nullopt;

@@ -87,7 +87,7 @@ static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
 
 // What the client sends in its place before the first failure.
 struct RangeAdvice {
-  uint64_t version_min = 0;                  // 0: that a hint or a ticket may lead to
+  uint64_t unused = 0;                       // 0
   uint64_t follows_hint = 0;                 // 8: 1: the call has not tried it yet
   uint32_t origin = 0;                       // 16: see RangeLane
   RangeVerdict verdict = RangeVerdict::kOk;  // 20

@@ -28,7 +28,6 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
       lookups_(options.questions_max, SeededIdHash{seed}),
       node_queries_(options.questions_max, {}),
       node_lists_(options.questions_max, {}),
-      deleting_(0, SeededIdHash{seed}),
       subscriptions_(seed) {
   OBJ_CHECK(!options.addresses.empty());
   const size_t pending_max = options.pending_reports_max / options.addresses.size();
@@ -51,7 +50,7 @@ void DirectoryClient::review() {
   }
   pick_replica();
   expire();
-  if (!after_reports_.empty() && after_reports_.front().topic == Topic::kTurns)
+  if (!after_reports_.empty() && after_reports_.front().topic == Topic::kWrites)
     bundle_until_flush();
   for (const auto& replica : replicas_) {
     if (replica->link().ready() && may_report(*replica))
@@ -255,7 +254,8 @@ void DirectoryClient::bundle_until_flush() {
 
 // An inventory is all of the reports.
 void DirectoryClient::send_waiting() {
-  while (!after_reports_.empty() && !is_listing() && !subscriptions_.can_join() &&
+  while (!after_reports_.empty() && !is_listing() &&
+         (after_reports_.front().topic == Topic::kWrites || !subscriptions_.can_join()) &&
          asked_->has_sent(after_reports_.front().reported)) {
     send_to_leader(after_reports_.front().topic, after_reports_.front().message);
     after_reports_.pop_front();
@@ -376,18 +376,6 @@ Result<void> DirectoryClient::lookup(const ObjectId& id, uint64_t deadline_ns,
   return lookups_.add(id, std::move(done), deadline_ns);
 }
 
-// Who waits here for the next put would else have this one again, from a node that has not heard
-// of its end. A pull may have a source that the directory has not named, from an order or a ticket.
-void DirectoryClient::begin_delete(const ObjectId& id) {
-  if (deleting_[id]++ == 0 && subscriptions_.contains(id)) tell_locations(id, {});
-}
-
-void DirectoryClient::end_delete(const ObjectId& id) {
-  if (--deleting_.at(id) > 0) return;
-  extract(deleting_, id);
-  if (has_copies(id)) tell_locations(id, *subscriptions_.located(id));
-}
-
 // A pull that runs already goes on: it subscribes, so the leader's orders reach it.
 void DirectoryClient::set_absent(NodeId node, bool is_absent) {
   if (is_absent && absent_.insert(node).second) owner_.on_absent(node);
@@ -401,20 +389,14 @@ void DirectoryClient::forget_absences() {
 void DirectoryClient::tell_locations_on(const std::set<NodeId>& nodes) {
   subscriptions_.for_each([&](const ObjectId& id, const Located& located) {
     const auto is_there = [&](const Location& each) { return nodes.contains(each.node.node); };
-    if (std::ranges::any_of(located.copies, is_there) && !is_deleting(id))
-      tell_locations(id, located);
+    if (std::ranges::any_of(located.copies, is_there)) tell_locations(id);
   });
 }
 
-bool DirectoryClient::has_copies(const ObjectId& id) const {
-  const Located* const located = subscriptions_.located(id);
-  return located != nullptr && !located->copies.empty();
-}
-
 // Unless it has been unsubscribed by then.
-void DirectoryClient::tell_locations(const ObjectId& id, const Located& located) {
-  news_.push_back([this, id, located](DirectoryClientOwner&) {
-    if (subscriptions_.contains(id)) locations_->on_locations(id, located);
+void DirectoryClient::tell_locations(const ObjectId& id) {
+  news_.push_back([this, id](DirectoryClientOwner&) {
+    if (const Located* const located = known(id)) locations_->on_locations(id, Located(*located));
   });
   wake();
 }
@@ -464,7 +446,7 @@ Result<void> DirectoryClient::list_rest(Listing listing, uint64_t deadline_ns,
 }
 
 const Located* DirectoryClient::known(const ObjectId& id) {
-  const Located* const located = is_deleting(id) ? nullptr : subscriptions_.located(id);
+  const Located* const located = subscriptions_.located(id);
   return located != nullptr && !located->copies.empty() ? located : nullptr;
 }
 
@@ -698,8 +680,7 @@ bool DirectoryClient::take(const wire::Changes& message) {
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
     const Located* const news = subscriptions_.apply(change);
-    if (news == nullptr || (is_deleting(change.id) && !news->copies.empty())) continue;
-    locations_->on_locations(change.id, *news);
+    if (news != nullptr) locations_->on_locations(change.id, *news);
   }
   return true;
 }

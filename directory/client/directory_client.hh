@@ -193,16 +193,8 @@ class DirectoryClient : public MessageHandler {
   // The answers of these two keep it up to date.
   NodeAddresses& addresses() { return addresses_; }
 
-  // What is known by subscription. Null: nothing, or we are
-  // having it deleted. Valid until the next call of anything here.
+  // What is known by subscription. Null: nothing. Valid until the next call of anything here.
   const Located* known(const ObjectId& id);
-  // While this node has the object deleted, it is shown no copies. Calls come in pairs.
-  void begin_delete(const ObjectId& id);
-  void end_delete(const ObjectId& id);
-  bool is_deleting(const ObjectId& id) const {
-    return !deleting_.empty() && deleting_.contains(id);
-  }
-
   // A member that is not present may hold deleted objects, so it is no source. The leader says
   // which these are.
   bool is_absent(NodeId node) const { return !absent_.empty() && absent_.contains(node); }
@@ -217,6 +209,8 @@ class DirectoryClient : public MessageHandler {
     if (gate_ == nullptr || !gate_->defers(id)) subscriptions_.add(id);
   }
   void unsubscribe(const ObjectId& id);
+  // The leader has revoked what it has shown of the id, and owes a snapshot.
+  void forget_locations(const ObjectId& id) { subscriptions_.forget(id); }
   const SubscriptionSet& subscriptions() const { return subscriptions_; }
   // Null: there is none.
   void set_gate(SubscriptionGate* gate) { gate_ = gate; }
@@ -293,8 +287,7 @@ class DirectoryClient : public MessageHandler {
   void time_new_put();
   void add_get(SendTimer& timer, const ObjectShape& shape);
   bool is_about_to_send() const;
-  bool has_copies(const ObjectId& id) const;
-  void tell_locations(const ObjectId& id, const Located& located);
+  void tell_locations(const ObjectId& id);
   void tell_locations_on(const std::set<NodeId>& nodes);
   uint64_t subscriptions_due_ns() const {
     if (subscription_in_flight_ || (holds_leaving_ && !subscriptions_.can_join()))
@@ -403,7 +396,6 @@ class DirectoryClient : public MessageHandler {
   // By the id after which the page begins.
   PendingAnswers<NodeId, NumberHash, OnAnswer<NodeList>> node_lists_;
   NodeAddresses addresses_;
-  FlatMap<ObjectId, uint32_t, SeededIdHash> deleting_;  // how often
 
   SubscriptionSet subscriptions_;
   SubscriptionGate* gate_ = nullptr;

@@ -49,6 +49,13 @@ const Located* SubscriptionSet::remove(const ObjectId& id) {
   return &entry->located;
 }
 
+void SubscriptionSet::forget(const ObjectId& id) {
+  Entry* const entry = find(id);
+  if (entry == nullptr) return;
+  entry->located = {};
+  entry->in_snapshot = entry->told = entry->answered = false;
+}
+
 // REQUIRES: `place` is another entry, or the head, of the ring of that stage.
 inline void SubscriptionSet::move_before(Entry& entry, Stage to, Entry& place) {
   entry.previous->next = entry.next;

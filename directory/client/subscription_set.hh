@@ -34,6 +34,8 @@ class SubscriptionSet {
   void add(const ObjectId& id);
   // Returns what was known of it if the directory must be told, and otherwise null.
   const Located* remove(const ObjectId& id);
+  // Nothing is known of the id until the next snapshot.
+  void forget(const ObjectId& id);
   bool contains(const ObjectId& id) const { return located(id) != nullptr; }
 
   // Returns located() if that is news for the owner, and otherwise null.

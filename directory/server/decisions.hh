@@ -126,17 +126,19 @@ class StoreHistory {
     uint64_t ordinal = 0;  // counts the epochs that have committed
     StoreMark mark{};
     bool has_deleted = false;
+    Version clock = 0;  // the leader's
 
-    static auto fields(auto& m) { return std::tie(m.ordinal, m.mark, m.has_deleted); }
+    static auto fields(auto& m) { return std::tie(m.ordinal, m.mark, m.has_deleted, m.clock); }
   };
 
  public:
   explicit StoreHistory(Decisions& decisions) : decisions_(decisions) {}
 
-  void on_epoch() {
+  void on_epoch(VersionClock& clock) {
     earlier_ = decisions_.load<Record>(DecisionTable::kHistory);
     std::ranges::sort(earlier_, {}, &Record::ordinal);
     const Record last = earlier_.empty() ? Record() : earlier_.back();
+    clock.observe(last.clock);
     const uint64_t store = decisions_.epoch().value_or(Epoch()).store;
     had_deleted_ = last.has_deleted && last.mark.store == store;
     own_ = {.ordinal = last.ordinal + 1, .mark = {.store = store}, .has_deleted = had_deleted_};
@@ -146,6 +148,7 @@ class StoreHistory {
   // Ends the changes of a commit with its mark. Returns the number of that change.
   uint64_t add_mark(VersionClock& clock) {
     own_.mark.change = decisions_.last_change() + 1;
+    own_.clock = clock.now();
     if (first_change_ == 0) {
       first_change_ = own_.mark.change;
       own_.mark.began = clock.stamp();

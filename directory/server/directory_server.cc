@@ -13,11 +13,8 @@
 #include "directory/server/replicas/replication_service.hh"
 #include "directory/server/room_service.hh"
 #include "directory/server/scope_service.hh"
-#include "directory/server/writes/claim_service.hh"
-#include "directory/server/writes/commit_service.hh"
-#include "directory/server/writes/delete_coordinator.hh"
 #include "directory/server/writes/rival_puts.hh"
-#include "directory/server/writes/turn_service.hh"
+#include "directory/server/writes/write_service.hh"
 #include "directory/wire/bundle.hh"
 
 namespace obj::directory {
@@ -62,8 +59,9 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   auto& members = add_service<MemberService>(
       Topic::kMembers,
       MemberService::Events{
+          .on_hello = [this](NodeId node) { writes_->on_hello(node); },
           .on_unlinked = [this](NodeId node,
-                                const auto& orders) { deletes_->on_unlinked(node, orders); },
+                                const auto& orders) { writes_->on_unlinked(node, orders); },
           .on_removed =
               [this](NodeId node) {
                 each_service(
@@ -75,9 +73,6 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
                        replicas_->reconciler().summary().under_replicated == 0;
               }});
   members_ = &members;
-  auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
-  deletes_ = deletes.get();
-  services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
   const auto& scopes = add_service<ScopeService>(Topic::kScopes);
   losses_ = &add_service<LossService>(
       Topic::kLosses,
@@ -85,30 +80,12 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       [this] { return figures(); }, members.folders());
   losses_->missing().set_on_unrecorded(
       std::bind_front(&KeptFolders::on_unrecorded, &members.folders()));
-  deletes_->set_missing(losses_->missing());
-  commits_ = std::make_unique<CommitLog>(state_, static_cast<NodeChannel&>(*this), members,
-                                         *deletes_, losses_->missing());
-  rivals_ = std::make_unique<RivalPuts>(state_, *deletes_);
-  auto& claims =
-      add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_, *commits_);
-  add_service<TurnService>(Topic::kTurns,
-                           TurnService::Parts{losses_->missing(), members, *deletes_, claims});
+  rivals_ = std::make_unique<RivalPuts>(state_, members);
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   replicas_ = &replicas;
-  state_.holdings().set_open_puts(
-      std::bind_front(&replication::Reconciler::writer_of, &replicas.reconciler()));
-  auto& staging = add_service<CommitService>(
-      Topic::kCommits, CommitService::Parts{members, claims, replicas, *commits_});
-  deletes_->set_hooks(
-      {.holds_up =
-           [this, &claims](const ObjectId& id, bool is_delete) {
-             return state_.holdings().turns().find(id) != nullptr || commits_->is_publishing(id) ||
-                    (is_delete && claims.awaits_conditional_put(id));
-           },
-       .on_decided = std::bind_front(&CommitService::on_removal, &staging),
-       .fetchers = std::bind_front(&replication::Reconciler::ordered, &replicas.reconciler())});
+  writes_ = &add_service<WriteService>(Topic::kWrites, members, losses_->missing(), replicas);
   add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler(),
                            members);
   begin_epoch();
@@ -128,7 +105,7 @@ void DirectoryServer::begin_epoch() {
     if (peer.is_node())
       drop(peer, {ErrorCode::kStale, 0, "the epoch has changed"}, log::Level::kDebug);
   }
-  state_.history().on_epoch();
+  state_.history().on_epoch(state_.clock());
   members_->on_epoch();
   each_service([&](DirectoryService& service) {
     if (&service != members_) service.on_epoch();
@@ -147,6 +124,7 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   send_held();
   rivals_->step();
   each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
+  send_held();  // the leader has ended some turns itself
   if (state_.decisions().has_changes()) state_.history().add_mark(state_.clock());
   if (state_.decisions().commit()) work++;
   if (now_ns >= trouble_ns_) announce_trouble();
@@ -250,7 +228,7 @@ void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change)
 }
 
 void DirectoryServer::on_free(PeerId holder, const FreeOrder& order) {
-  if (const Peer* const peer = find(holder)) deletes_->on_order(peer->node, order);
+  if (const Peer* const peer = find(holder)) writes_->on_order(peer->node, order);
 }
 
 void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
@@ -457,19 +435,24 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
   return true;
 }
 
-// The put of that turn may have returned before the lookup began. That of a later one has not.
-bool DirectoryServer::awaits_turn(const OpenLookup& lookup, const ObjectId& id) const {
+// The write of that turn may have returned before the lookup began. That of a later one has not,
+// but it may have hidden the value which the name still has.
+bool DirectoryServer::awaits_turn(const OpenLookup& lookup, const ObjectId& id,
+                                  bool is_found) const {
   const Turns::Turn* const turn = state_.holdings().turns().find(id);
-  return turn != nullptr && turn->batch <= lookup.turns;
+  if (turn == nullptr) return false;
+  if (turn->batch <= lookup.turns) return turn->removes() || !is_found;
+  return !is_found && (turn->node == kNoNode || !turn->before.copies.empty());
 }
 
-// It runs before the next turns are granted.
 void DirectoryServer::send_held() {
   std::erase_if(held_lookups_, [this](const OpenLookup& lookup) {
     Peer* const peer = find(lookup.peer);
     if (peer == nullptr) return true;
-    const bool is_awaiting = std::ranges::any_of(
-        lookup.ids, std::bind_front(&DirectoryServer::awaits_turn, this, std::cref(lookup)));
+    const bool is_awaiting = std::ranges::any_of(lookup.ids, [&](const ObjectId& id) {
+      const Turns::Turn* const turn = state_.holdings().turns().find(id);
+      return turn != nullptr && turn->batch <= lookup.turns;
+    });
     return (!is_awaiting || stepped_ns_ >= lookup.until_ns) &&
            answer_lookup(*peer, lookup, lookup.ids);
   });
@@ -487,8 +470,9 @@ bool DirectoryServer::answer_lookup(Peer& peer, const OpenLookup& lookup,
                                     std::span<const ObjectId> ids) {
   state_.lookup(ids, answers_);
   for (size_t i = 0; i < ids.size() && state_.holdings().turns().size() > 0; i++) {
-    if (answers_[i].status == LookupStatus::kFound || !awaits_turn(lookup, ids[i])) continue;
+    if (!awaits_turn(lookup, ids[i], answers_[i].status == LookupStatus::kFound)) continue;
     if (stepped_ns_ < lookup.until_ns) return false;
+    answers_[i] = {};
     answers_[i].status = LookupStatus::kRetry;
   }
   losses_->mark_losses(ids, answers_);

@@ -27,12 +27,11 @@
 
 namespace obj::directory {
 
-class CommitLog;
-class DeleteCoordinator;
 class LossService;
 class ReplicationService;
 class MemberService;
 class RivalPuts;
+class WriteService;
 
 // Lifetime: `transport` must outlive it and, once told to, call it as its handler.
 // Threads:  the reactor thread.
@@ -66,7 +65,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void on_message(PeerId peer, std::span<const std::byte> message) override;
   void on_peer_down(PeerId peer, const Error& why) override;
 
-  // More than a node's open deletes take.
+  // More than a node's open writes take.
   static constexpr size_t kInboxBytesMax = size_t{1} << 22;
 
  private:
@@ -146,7 +145,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
-  bool awaits_turn(const OpenLookup& lookup, const ObjectId& id) const;
+  bool awaits_turn(const OpenLookup& lookup, const ObjectId& id, bool is_found) const;
   bool answer_lookup(Peer& peer, const OpenLookup& lookup, std::span<const ObjectId> ids);
   void send_held();
   void acknowledge(Peer& peer, uint64_t sequence, const ReportOutcome& outcome);
@@ -177,10 +176,9 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::deque<std::pair<PeerId, uint64_t>> with_held_;
   std::vector<NodeId> hung_up_on_;          // of which the services have not heard
   MemberService* members_ = nullptr;        // one of services_
-  DeleteCoordinator* deletes_ = nullptr;    // one of services_
+  WriteService* writes_ = nullptr;          // one of services_
   LossService* losses_ = nullptr;           // one of services_
   ReplicationService* replicas_ = nullptr;  // one of services_
-  std::unique_ptr<CommitLog> commits_;
   std::unique_ptr<RivalPuts> rivals_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of

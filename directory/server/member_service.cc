@@ -23,7 +23,6 @@ void MemberService::on_epoch() {
   notices_.clear();
   may_lack_cursors_ = true;
   queues_.clear();
-  rounds_ = {};
   absences_.on_epoch();
   links_.clear();
   pending_.clear();
@@ -32,8 +31,8 @@ void MemberService::on_epoch() {
   replies_.clear();
   has_lost_store_ = false;
   state_.set_knows_members(state_.decisions().epoch().has_value());
-  needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
-  clock_round_ = clock_lead_ns_ = 0;
+  absence_change_ = inherited_until_ns_ = told_owed_ = 0;
+  clock_change_ = clock_lead_ns_ = 0;
   const auto records = state_.decisions().load<MemberRecord>(DecisionTable::kMembers);
   earlier_leases_end_ns_ = 0;
   for (const MemberRecord& record : records) {
@@ -126,49 +125,29 @@ void MemberService::take(NodeId from, const membership::Renew& renew) {
   tell(from, membership::Renewed{renew.sent, lease_ms});
 }
 
-std::vector<NodeId> MemberService::silent_holders(const ObjectId& id) {
-  std::vector<NodeId> nodes;
-  if (!members_.is_any_unsynced()) return nodes;
+NodeId MemberService::silent_holder(const ObjectId& id) {
+  std::vector<NodeId> nodes(members_.unreported().begin(), members_.unreported().end());
   // The table has a member's copies for a second after its connection's end.
   state_.holdings().for_each_put(id,
                                  [&](NodeId node, Version, const Copy&) { nodes.push_back(node); });
-  for (const auto& [node, held] : members_.silent_holders(id)) nodes.push_back(node);
-  nodes.insert(nodes.end(), members_.unreported().begin(), members_.unreported().end());
-  std::erase_if(nodes, [this](NodeId node) { return !is_silent(node); });
-  return nodes;
+  for (const auto& [node, held] : members_.holders_away(id)) nodes.push_back(node);
+  const auto found = std::ranges::find_if(nodes, std::bind_front(&MemberService::is_silent, this));
+  return found == nodes.end() ? kNoNode : *found;
 }
 
-// ---- for deletes --------------------------------------------------------------------------------
+// ---- for writes ---------------------------------------------------------------------------------
 
-bool MemberService::may_delete() {
-  // A store that was lost cannot say which members are still finding their way back.
-  if (members_.is_any_expected() || state_.awaits_strangers()) return false;
-  if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
-  return rounds_.has_passed(needed_round_);
-}
-
-bool MemberService::spread_clock() {
+bool MemberService::has_stored_clock() {
   const uint64_t lead_ns = state_.clock().now() - state_.now_ns();
   if (static_cast<int64_t>(lead_ns - clock_lead_ns_) > int64_t{kClockToleranceNs}) {
     clock_lead_ns_ = lead_ns;
-    rounds_.include_all();
-    clock_round_ = rounds_.want();
+    clock_change_ = state_.history().add_mark(state_.clock());
   }
-  // A round also ends when its members disconnect, as they do from a leader that is cut off.
-  if (clock_round_ != 0 && rounds_.has_passed(clock_round_) && !members_.is_any_expected() &&
-      state_.decisions().is_stored_or_failing(absence_change_)) {
-    clock_round_ = 0;
-  }
-  return clock_round_ == 0;
+  return state_.decisions().is_stored_or_failing(clock_change_);
 }
 
 void MemberService::note_delete() {
   absence_change_ = std::max(absence_change_, state_.history().note_delete(state_.clock()));
-}
-
-uint64_t MemberService::flush(const ObjectId& id) {
-  for (const NodeId node : state_.subscribers_of(id)) rounds_.include(node);
-  return members_.is_any_joining() ? 0 : rounds_.want();
 }
 
 // One that has been absent for the loss timeout no longer counts, also if its heartbeats pass. A
@@ -301,7 +280,6 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     entry.was_lost = entry.record.is_lost || (entry.record.is_absent && state_.now_ns() >= lost_ns);
     entry.stage = MemberStage::kOwing;
     entry.is_stopping = entry.record.has_stopped = false;
-    entry.joined_at = state_.clock().now();
     entry.life = hello.life;
     entry.record.lacks_storage = !hello.has_storage;
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
@@ -311,7 +289,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   queues_.open(from);
   link.turns = state_.holdings().turns().last_batch();
   link.notices_told = notices_.size();
-  tell(from, membership::Welcome{members_.find(from)->joined_at});
+  tell(from, membership::Welcome{state_.clock().now()});
   tell(from, membership::Owed{told_owed_});
   for (const auto& [node, entry] : members_.all()) {
     if (entry.is_refused) tell(from, membership::Absence{node, true});
@@ -319,6 +297,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   // One that is only cut off still serves what has been deleted since.
   for (const auto& [node, record] : members_.former()) tell(from, membership::Absence{node, true});
   queue_missed_removals(from, link);
+  events_.on_hello(from);
   link.incarnation = state_.node(from).info.node.incarnation;
   link.has_records = hello.has_records;
   link.is_goodbye_void = false;
@@ -426,7 +405,7 @@ Tombstone MemberService::spare_survivors(Tombstone tombstone, bool is_of_this_ep
     }
   });
   if (!is_of_this_epoch) return tombstone;
-  for (const auto& [node, held] : members_.silent_holders(tombstone.id)) spare(held.put);
+  for (const auto& [node, held] : members_.holders_away(tombstone.id)) spare(held.put);
   return tombstone;
 }
 
@@ -470,7 +449,7 @@ bool MemberService::is_unrecorded_newcomer(NodeId node, const Members::Entry& en
 // when it has the reports of all members that were not lost.
 bool MemberService::must_let_others_list(NodeId node) const {
   if (!members_.find(node)->was_lost) return false;
-  if (!state_.holdings().turns().have_ended(links_.at(node).turns)) return true;
+  if (!state_.holdings().turns().have_others_ended(links_.at(node).turns, node)) return true;
   return std::ranges::any_of(members_.unreported(), [&](NodeId other) {
     const Members::Entry& entry = *members_.find(other);
     if (entry.stage >= MemberStage::kClearing) return false;
@@ -558,16 +537,6 @@ void MemberService::take(NodeId from, const membership::Inherited& page) {
 
 // ---- other messages -----------------------------------------------------------------------------
 
-void MemberService::take(NodeId from, const membership::Flushed& flushed) {
-  rounds_.on_flushed(from, flushed.round);
-  links_.at(from).moved_ns = state_.now_ns();
-}
-
-void MemberService::take(NodeId from, const membership::FlushWanted& /*wanted*/) {
-  owes_round_ = true;
-  rounds_.include(from);
-}
-
 void MemberService::on_refused(NodeId node) {
   if (members_.is_present(node)) links_.at(node).heard_of = removals_.last_number();
 }
@@ -587,7 +556,7 @@ void MemberService::take(NodeId from, const membership::Confirm& confirm) {
         });
     // The name of an older put is taken, also if the newer one is lost.
     Version newest = 0;
-    for (const auto& [node, held] : members_.silent_holders(put.id))
+    for (const auto& [node, held] : members_.holders_away(put.id))
       newest = std::max(newest, held.put);
     const auto is_newer = [&](NodeId, Version other, const Copy&) { return other > put.version; };
     is_held = is_held || (newest == put.version && !confirm.is_stopping &&
@@ -621,7 +590,6 @@ void MemberService::mark_absent(NodeId node) {
 }
 
 void MemberService::unlink(NodeId node) {
-  rounds_.on_unlinked(node);
   pending_.erase(node);
   events_.on_unlinked(node, queues_.close(node));
 }
@@ -738,29 +706,18 @@ void MemberService::step(uint64_t now_ns) {
     tell(reply.node, reply.message);
     return true;
   });
-  spread_clock();
+  if (members_.is_any_linked()) has_stored_clock();
   if (notices_.size() > 0 && now_ns >= notices_ns_) spread_notices();
-  was_round_empty_ = false;
-  if (now_ns >= rounds_.next_deadline_ns()) {
-    const uint64_t began_ns = state_.options().work_clock_ns();
-    rounds_.begin(members_, [&](NodeId node, const membership::Flush& flush) {
-      links_.at(node).moved_ns = now_ns;
-      tell(node, flush);
-    });
-    was_round_empty_ = rounds_.awaited().empty();
-    send_mail();
-    rounds_.pace(now_ns, state_.options().work_clock_ns() - began_ns);
-  }
   send_mail();
   queues_.send();
 }
 
 uint64_t MemberService::next_deadline_ns() const {
   if (!state_.is_leading()) return kForeverNs;
-  if (!mail_.empty() || queues_.has_work() || was_round_empty_) return 0;
+  if (!mail_.empty() || queues_.has_work()) return 0;
   const bool waits = members_.is_any_unsynced() || !pending_.empty();
-  return std::min({rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs,
-                   notices_.size() > 0 ? notices_ns_ : kForeverNs});
+  return std::min(
+      {waits ? maintain_ns_ : kForeverNs, notices_.size() > 0 ? notices_ns_ : kForeverNs});
 }
 
 void MemberService::maintain() {
@@ -840,8 +797,7 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
 // Its heartbeats pass, but it holds up deletes.
 void MemberService::expel_if_stalled(NodeId node, Link& link) {
   const OrderQueues::Queue& queue = *queues_.find(node);
-  const bool is_awaited = !queue.items.empty() || rounds_.awaited().contains(node);
-  if (!is_awaited || std::exchange(link.applied, queue.applied) != queue.applied) {
+  if (queue.items.empty() || std::exchange(link.applied, queue.applied) != queue.applied) {
     link.moved_ns = state_.now_ns();
   }
   if (state_.now_ns() - link.moved_ns >= to_ns(state_.options().inventory_stall_ms)) {

@@ -19,7 +19,6 @@
 #include "directory/member_messages.hh"
 #include "directory/server/absence_clock.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/flush_rounds.hh"
 #include "directory/server/kept_folders.hh"
 #include "directory/server/members.hh"
 #include "directory/server/table/directory_state.hh"
@@ -32,6 +31,8 @@ namespace obj::directory {
 class MemberService : public DirectoryService {
  public:
   struct Events {
+    // The node joins. It applies the orders that it gets now before it lists its copies.
+    std::function<void(NodeId)> on_hello;
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
     std::function<void(NodeId)> on_removed;
@@ -50,23 +51,19 @@ class MemberService : public DirectoryService {
   const KeptFolders& folders() const { return folders_; }
   KeptFolders& folders() { return folders_; }
 
-  // ---- for deletes -----------------------------------------------------------------------------
+  // ---- for writes ------------------------------------------------------------------------------
 
   OrderQueues& queues() { return queues_; }
-  // True if every member has joined this leader or is absent, and no record that one has dropped
-  // can return. The call requests a flush if one is needed.
-  bool may_delete();
-  // Passes a jump of the version clock on to all members. False: some may lack it, so the next
-  // leader could grant a version below this one's.
-  bool spread_clock();
-  // Requests a flush round, after which the table has the copies that the id's subscribers have
-  // pulled. Returns the number of the round, or 0 while a member is joining.
-  uint64_t flush(const ObjectId& id);
-  bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
+  // Every member has joined this leader or is absent. A store that was lost cannot say which
+  // members are still finding their way back.
+  bool may_delete() const { return !members_.is_any_expected() && !state_.awaits_strangers(); }
+  // Stores a jump of the version clock. False: that is not durable yet, so the next leader could
+  // grant a version below this one's.
+  bool has_stored_clock();
   // Nodes that do not reach this directory may be serving each other.
   bool is_minority() const { return has_standby_ && !members_.hears_half(); }
-  // The silent members whose clients may still read a put of the id.
-  std::vector<NodeId> silent_holders(const ObjectId& id);
+  // A silent member whose clients may still read a put of the id; kNoNode: there is none.
+  NodeId silent_holder(const ObjectId& id);
   bool is_silent(NodeId node) const { return members_.is_silent(node, state_.now_ns()); }
   // The member is absent, and a write must wait for it if it may hold the name.
   bool may_return(NodeId node) const;
@@ -79,13 +76,11 @@ class MemberService : public DirectoryService {
   // The same, in one record, for all members that are away and whose copies are unknown.
   uint64_t owe_unreported(const Tombstone& tombstone);
   // Calls owe(), and sends the order if the member is connected. No delete waits for the order.
-  void owe_and_order(NodeId node, const Tombstone& tombstone) {
-    owe(node, tombstone);
+  uint64_t owe_and_order(NodeId node, const Tombstone& tombstone) {
     order(node, tombstone);
+    return owe(node, tombstone);
   }
-  void order(NodeId node, const Tombstone& tombstone) {
-    if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});
-  }
+  void order(NodeId node, const Tombstone& tombstone) { queues_.add(node, {{tombstone}}); }
   // The member has durably applied the removal, and no longer owes it.
   void settle(NodeId node, const Tombstone& tombstone);
   // The staged put is committed, so its holder no longer owes its removal.
@@ -116,7 +111,7 @@ class MemberService : public DirectoryService {
   static constexpr uint64_t kPauseNsEach = 20'000;
   // Far below kTopicMessageBytesMax, and enough for a thousand notices.
   static constexpr size_t kNoticeBytesMax = size_t{16} << 10;
-  // A flush spreads a greater jump of the cluster's clock to the members that are idle.
+  // The store gets a greater jump of the cluster's clock.
   static constexpr uint64_t kClockToleranceNs = 10'000'000;
 
   // What this epoch knows of a member's latest connection.
@@ -151,8 +146,6 @@ class MemberService : public DirectoryService {
   void take(NodeId from, const membership::Inherited& page);
   void take(NodeId from, const membership::Ready& ready);
   void take(NodeId from, const membership::Renew& renew);
-  void take(NodeId from, const membership::Flushed& flushed);
-  void take(NodeId from, const membership::FlushWanted& wanted);
   void take(NodeId from, const membership::Goodbye& goodbye);
   void take(NodeId from, const membership::Restarting& restarting);
   void take(NodeId from, const membership::Forget& forget);
@@ -198,7 +191,6 @@ class MemberService : public DirectoryService {
   const Events events_;
   OrderQueues queues_;
   KeptFolders folders_;
-  FlushRounds rounds_;
   AbsenceClock absences_{state_};
   std::map<NodeId, Link> links_;
   std::set<NodeId> pending_;  // whose links wait for something
@@ -209,9 +201,6 @@ class MemberService : public DirectoryService {
   std::vector<Reply> replies_;
   bool may_lack_cursors_ = false;  // a member has changed since the last owe_unreported()
 
-  bool owes_round_ = false;       // before the next delete, and no earlier
-  uint64_t needed_round_ = 0;     // by the next delete
-  bool was_round_empty_ = false;  // so no answer wakes those who wait for it
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
   bool had_members_ = false;            // this epoch found member records in the store
@@ -219,7 +208,7 @@ class MemberService : public DirectoryService {
   uint64_t earlier_leases_end_ns_ = 0;  // those of earlier leaders
   uint64_t inherited_until_ns_ = 0;     // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;          // of the version clock over the monotonic one
-  uint64_t clock_round_ = 0;            // that spreads its last jump; 0: it has
+  uint64_t clock_change_ = 0;           // of the store that has its last jump
   uint64_t told_owed_ = 0;
   uint64_t tell_owed_ns_ = 0;
   uint64_t maintain_ns_ = 0;

@@ -64,8 +64,6 @@ enum class MemberStage : uint8_t { kAway, kOwing, kListing, kClearing, kPresent 
 // Threads: the reactor thread.
 class Members {
  public:
-  static constexpr ScopeId kAnyScope = ~kNoScope;
-
   struct Held {
     Version put = 0;  // 0: a put that it may have made
     UserId owner = kNoUser;
@@ -107,11 +105,10 @@ class Members {
     uint64_t absent_since_ns = 0;   // or since when this directory leads
     uint64_t silent_until_ns = 0;
     bool is_refused = false;  // the other members were told not to read from it
-    Version joined_at = 0;    // the clock of its Welcome, which its later puts exceed
     uint64_t life = 0;        // see membership::Hello
     // Its copies that have left the table, and what it was fetching or putting.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
-    std::set<ScopeId> held_scopes;  // may have kAnyScope
+    std::set<ScopeId> held_scopes;
   };
 
   const std::map<NodeId, Entry>& all() const { return entries_; }
@@ -125,13 +122,6 @@ class Members {
   bool is_any_unsynced() const {
     return !absent_.empty() || !unreported_.empty() || !linked_unsynced_.empty();
   }
-  // The unsynced members that a removal of the id must treat one by one. The others either never
-  // held it, or get it from the shared log.
-  std::set<NodeId> concerned_by(const ObjectId& id) const {
-    std::set<NodeId> nodes = linked_unsynced_;
-    for (const auto& [node, put] : silent_holders(id)) nodes.insert(node);
-    return nodes;
-  }
   // Returns null if the node is not a member.
   const Entry* find(NodeId node) const {
     const auto found = entries_.find(node);
@@ -140,6 +130,9 @@ class Members {
   bool is_member(NodeId node) const { return entries_.contains(node); }
   bool is_present(NodeId node) const {
     return is_member(node) && find(node)->stage == MemberStage::kPresent;
+  }
+  bool has_listed(NodeId node) const {
+    return is_member(node) && find(node)->stage >= MemberStage::kClearing;
   }
   bool is_absent(NodeId node) const { return is_member(node) && find(node)->record.is_absent; }
   bool is_silent(NodeId node, uint64_t now_ns) const {
@@ -205,15 +198,8 @@ class Members {
     if (scope != kNoScope) found->second.held_scopes.insert(scope);
     if (found->second.is_unsynced()) holding_.insert(node);
   }
-  // It was told to publish a put of the id, whose scope is not known, and has not answered.
-  void note_publishing(NodeId node, const ObjectId& id) {
-    if (!is_member(node)) return;
-    const auto& held = find(node)->held;
-    const auto found = held.find(id);
-    note_held(node, id, found != held.end() ? Held(found->second) : Held{}, kAnyScope);
-  }
-  // The silent members that held the id, with their puts.
-  std::vector<std::pair<NodeId, Held>> silent_holders(const ObjectId& id) const {
+  // The members that are not present and held the id, with their puts.
+  std::vector<std::pair<NodeId, Held>> holders_away(const ObjectId& id) const {
     std::vector<std::pair<NodeId, Held>> holders;
     for (const NodeId node : holding_) {
       const auto& held = find(node)->held;
@@ -222,10 +208,11 @@ class Members {
     }
     return holders;
   }
-  // The put of the id that the member held when it fell silent, which is then forgotten.
-  std::optional<Held> take_held(NodeId node, const ObjectId& id) {
+  // The member owes the removal of the puts up to that version.
+  void forget_held(NodeId node, const ObjectId& id, Version up_to = VersionClock::kObservedMax) {
     auto& held = entries_.at(node).held;
-    return held.empty() ? std::nullopt : extract(held, id);
+    const auto found = held.empty() ? held.end() : held.find(id);
+    if (found != held.end() && found->second.put <= up_to) extract(held, id);
   }
 
  private:

@@ -65,10 +65,6 @@ bool MissingObjects::holds_back(const ObjectId& id, const ObjectShape& put) {
   return true;
 }
 
-void MissingObjects::note_unpublished(const ObjectId& id, Version put, NodeId holder) {
-  if (!is_heard(holder) && find(id) == nullptr) record(id, {.version = put}, holder);
-}
-
 // A lost name is missing again meanwhile. It stays kept, and is lost again if no put comes.
 void MissingObjects::note_unreported(const ObjectId& id, ObjectShape claimed, NodeId writer) {
   if (const Entry* const earlier = find(id); earlier != nullptr && earlier->attributes.is_kept()) {
@@ -86,7 +82,7 @@ void MissingObjects::forget_unreported(const ObjectId& id, NodeId writer) {
 }
 
 void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId node) {
-  if (is_freed(put)) return;
+  if (is_freed_at(node, put)) return;
   LastHolder& holder = holders_[node];
   if (!holder.is_silent && !is_heard(node)) {
     holder.is_silent = true;
@@ -124,10 +120,18 @@ bool MissingObjects::is_freed(const ObjectShape& put) const {
   return state_.has_expired(put.version, put.attributes->ttl_ms) || has_ended(put);
 }
 
+// A frozen daemon frees nothing, and its clients read on until its lease ends.
+bool MissingObjects::is_freed_at(NodeId holder, const ObjectShape& put) const {
+  if (!is_freed(put)) return false;
+  const Members& members = state_.members();
+  return has_ended(put) || put.attributes.is_cache() || is_heard(holder) ||
+         !members.is_member(holder) || members.is_absent(holder);
+}
+
 const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
   const auto found = entries_.find(id);
   if (found == entries_.end()) return nullptr;
-  if (!is_freed(found->second)) return &found->second;
+  if (!is_freed_at(found->second.node, found->second)) return &found->second;
   erase(id);
   return nullptr;
 }
@@ -235,7 +239,7 @@ bool MissingObjects::is_current(const Waiting& waiting) {
 }
 
 bool MissingObjects::has_silent_rival(const ObjectId& id, const ObjectShape& put) const {
-  return std::ranges::any_of(state_.members().silent_holders(id), [&](const auto& each) {
+  return std::ranges::any_of(state_.members().holders_away(id), [&](const auto& each) {
     const auto& [node, held] = each;
     return held.put != 0 && held.put != put.version && !state_.is_lost(node);
   });

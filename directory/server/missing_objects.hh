@@ -67,8 +67,6 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   const Entry* find(const ObjectId& id);
   // Makes the table show the puts that were held back by missing ones that have ended by now.
   void uncover(std::span<const ObjectId> ids);
-  // That member has a committed put, of which the table shows no copy.
-  void note_unpublished(const ObjectId& id, Version put, NodeId holder);
   // That member has lost its connection in a put's turn, and may have made the put.
   void note_unreported(const ObjectId& id, ObjectShape claimed, NodeId writer);
   // It has not made it.
@@ -128,6 +126,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void examine(const ObjectId& id);
   void check_holders();
   bool is_heard(NodeId node) const;
+  [[nodiscard]] bool is_freed_at(NodeId holder, const ObjectShape& put) const;
   bool is_still_silent(NodeId node, const LastHolder& holder) const;
   bool has_silent_rival(const ObjectId& id, const ObjectShape& put) const;
   void end_waits(NodeId node, LastHolder& holder, size_t& work);

@@ -75,7 +75,7 @@ void NameService::step(uint64_t now_ns) {
   for (uint32_t visits = 0; visits < kVisitsMax && !doubtful_.empty(); visits++) {
     const AttributesRef gone = std::move(doubtful_.front());
     doubtful_.pop_front();
-    const Located located = state_.describe(object_id_from_name(gone->name));
+    const Located located = state_.holdings().describe_listed(object_id_from_name(gone->name));
     if (located.shape.attributes->name != gone->name) names_.erase(gone);
   }
 }
@@ -150,7 +150,7 @@ bool NameService::is_selected(const ListQuery& query, const ObjectId& id) const 
 std::optional<ListedObject> NameService::find(const ListQuery& query, const std::string& name,
                                               uint32_t& gaps) {
   const ObjectId id = object_id_from_name(name);
-  const Located located = state_.describe(id);
+  const Located located = state_.holdings().describe_listed(id);
   if (missing_.has_ended(located.shape))
     return std::nullopt;  // its removal may not be reported yet
   if (located.shape.attributes->name == name) {
@@ -181,7 +181,7 @@ void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
     ids.clear();
     next.position = state_.holdings().list(next.position, count, ids);
     for (const ObjectId& id : ids) {
-      const Located located = state_.describe(id);
+      const Located located = state_.holdings().describe_listed(id);
       if (located.copies.empty() || !located.shape.attributes->name.empty()) continue;
       if (is_selected(query, id) && !missing_.has_ended(located.shape))
         builder.add(listed_object(id, located));

@@ -2,7 +2,7 @@
 // directory/server/scope_coordinator.hh -- decides when scopes begin and end, for one epoch. Pure.
 //
 // The leader runs it for its cluster, and a node that is alone for itself. See
-// docs/internals/deletes.md.
+// docs/internals/writes.md.
 #pragma once
 
 #include <cstddef>

@@ -68,8 +68,7 @@ bool ScopeService::has_silent_holder(ScopeId scope) const {
            const auto& [node, entry] = each;
            return entry.is_silent(state_.now_ns()) &&
                   (!entry.are_copies_known || state_.is_alive(node) ||
-                   state_.has_retired_copies() || entry.held_scopes.contains(scope) ||
-                   entry.held_scopes.contains(Members::kAnyScope));
+                   state_.has_retired_copies() || entry.held_scopes.contains(scope));
          });
 }
 

@@ -153,11 +153,9 @@ class PullManager final : private PullListener {
   void on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns);
   // Whether the object's pull is of a put that the record replaces, and finish_replaced() has not
   // been called for it.
-  bool is_newly_replaced(const WantedObject& object, const ObjectRecord& record) const {
-    return object.pull != kNoPull && record.replaces(pulled_shape(object)) && !is_finishing(object);
-  }
   // The pull goes on for the wants that `takes` accepts and that it had begun to serve. Other wants
-  // wait for the next pull. REQUIRES: is_newly_replaced(), and on_located() follows.
+  // wait for the next pull. REQUIRES: it has a pull that is not finishing, and on_located()
+  // follows.
   void finish_replaced(WantedObject& object, const std::function<bool(const Want&)>& takes,
                        uint64_t now_ns);
   // Sealed in this node's memory, whoever brought it. Not wanted: ignored.

@@ -350,10 +350,7 @@ void PullRunner::park(Pull& pull, WantedObject& object, uint64_t now_ns) {
 void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   RunningPull& told = running(key);
   const ObjectRecord& record = told.object->record;
-  if (told.is_outdated()) {
-    if (!record.replaces(told.shape)) cancel(key, now_ns);  // it was deleted
-    return;
-  }
+  if (told.is_outdated()) return;
   if (record.shape != told.shape) {
     // Deleted, or put again with other bytes. At once: its last read may be over, and what is
     // sealed after the delete was answered would be served.

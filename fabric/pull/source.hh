@@ -83,10 +83,6 @@ struct ObjectRecord {
 
   bool is_to_be_had() const { return shape && !being_made && (!sources.empty() || spilled_at); }
 
-  bool replaces(const ObjectShape& older) const {
-    return shape && shape->attributes.is_replacing() && shape->version > older.version;
-  }
-
   // These two keep the capacity of `sources` for the next object.
   void clear() {
     shape.reset();

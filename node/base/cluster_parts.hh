@@ -11,7 +11,6 @@ class DirectoryClient;
 class AwaitedPuts;
 class ClusterListing;
 class ClusterLocator;
-class DeleteAgent;
 class DirectRules;
 class HeldCopies;
 class HintFetcher;
@@ -23,11 +22,10 @@ class LossWatch;
 class Membership;
 class PullDriver;
 class Pushes;
-class PutClaims;
-class ReplaceClaims;
 class ReplacedCopies;
 class Replication;
 class UseNotices;
+class WriteLink;
 
 // RemoteObjects owns them, and constructs them in this order.
 struct ClusterParts {
@@ -35,13 +33,10 @@ struct ClusterParts {
   ClusterListing& listing;
   Membership& membership;
   DirectRules& direct_rules;
-  DeleteAgent& deletes;
   HolderLinks& links;
   Pushes& pushes;
   UseNotices& uses;
   LocationReporter& reporter;
-  PutClaims& put_claims;
-  ReplaceClaims& replace_claims;
   LossWatch& losses;
   Hints& hints;
   HintFetcher& hint_fetcher;
@@ -52,6 +47,7 @@ struct ClusterParts {
   HeldCopies& held;
   HolderAnswers& answers;
   Replication& replication;
+  WriteLink& write_link;
 };
 
 }  // namespace obj

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/put/staged_puts.hh"
+#include "node/write/staged_puts.hh"
 #include "node/storage/storage.hh"
 #include "store/object_store.hh"
 

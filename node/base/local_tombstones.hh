@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/base/local_tombstones.hh -- the tombstones in this node's journal, and whether the node's
-// deletes are durable. See docs/internals/deletes.md.
+// deletes are durable. See docs/internals/writes.md.
 #pragma once
 
 #include <array>

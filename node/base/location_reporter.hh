@@ -59,7 +59,6 @@ class LocationReporter : private StoreListener, private RecordListener {
   // StoreListener.
   void on_sealed(const Placement& placement) override {
     if (!std::exchange(is_reported_, false)) report_sealed(placement);
-    parts_.raise_floor(placement.id, placement.version, placement.attributes);
     // A client has put it into the fallback file.
     if (placement.origin == 0 && placement.offset >= parts_.arena.size())
       on_leaving_for_storage(placement);

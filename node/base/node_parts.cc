@@ -4,7 +4,7 @@
 #include "base/attributes.hh"
 #include "base/check.hh"
 #include "base/parse.hh"
-#include "directory/delete_messages.hh"
+#include "directory/write_messages.hh"
 #include "node/base/location_reporter.hh"
 #include "node/put/scoped_puts.hh"
 #include "node/replicas/replication.hh"
@@ -159,7 +159,7 @@ void NodeParts::refuse(RequestId request, const Access& access, const Attempt& a
   log_attempt(access.user(), attempt, false);
   std::string who =
       attempt.owner == kNoUser ? "" : "its owner (user " + std::to_string(attempt.owner) + ") or ";
-  if (attempt.owner == directory::deletes::kUnknownOwner) {
+  if (attempt.owner == directory::writes::kUnknownOwner) {
     who = "its owner, who is unknown until all nodes are back or forgotten (objctl nodes), or ";
   }
   answer(request, Outcome::kNotOwner,

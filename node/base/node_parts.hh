@@ -39,7 +39,7 @@ class GetService;
 class Lifetimes;
 class ObjectDeleter;
 class Prefetcher;
-class PutService;
+class Writes;
 class RangeService;
 class ScopedPuts;
 
@@ -129,18 +129,6 @@ struct NodeParts {
   bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
 
-  // Call it before a client learns of this put. If it is a replace, no hint or guess on this node
-  // leads to an older one afterwards.
-  void raise_floor(const ObjectId& id, Version version, const AttributesRef& attributes) {
-    if (attributes.is_replacing()) hints.raise_floor(HintKey(id), version);
-  }
-
-  // The same for a client that learns only the version. No later get returns an older put either,
-  // even if this node loses its copy.
-  void note_shown(const ObjectId& id, Version version, const AttributesRef& attributes) {
-    raise_floor(id, version, attributes);
-    if (attributes.is_replacing() && cluster != nullptr) store.floors().raise(id, version);
-  }
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
   std::string scope_text(ScopeId scope) const;
 
@@ -178,7 +166,7 @@ struct NodeParts {
   Prefetcher* prefetcher = nullptr;
   ObjectDeleter* deleter = nullptr;
   LocalTombstones* tombstones = nullptr;
-  PutService* put_service = nullptr;
+  Writes* writes = nullptr;
   ScopedPuts* answer_observer = nullptr;  // null unless a create in a scope is unanswered
 
   // NodeCore sets these. Each is null if the node lacks that part. A node without a cluster is

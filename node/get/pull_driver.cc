@@ -178,7 +178,6 @@ void PullDriver::locate(const ObjectId& id, const directory::Located& located, u
     peers_.suspect(object->last_holder, now_ns);
   }
   if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
-  if (!is_first && manager_.is_newly_replaced(*object, record)) finish_replaced(*object, now_ns);
   // The claim of a replaced put keeps it at its holder.
   if (!claims_.empty() && (is_first || !manager_.is_finishing(*object))) {
     claims_.on_located(id, record);
@@ -186,11 +185,25 @@ void PullDriver::locate(const ObjectId& id, const directory::Located& located, u
   manager_.on_located(*object, record, now_ns);
 }
 
-// If a lookup has shown the new put already, any of the calls may have begun after that lookup.
-[[gnu::noinline]] void PullDriver::finish_replaced(WantedObject& object, uint64_t now_ns) {
-  if (store_.floors().refuses(object.id, manager_.pulled_shape(object).version)) return;
-  manager_.finish_replaced(
-      object, [this](const Want& want) { return calls_.takes_replaced(want); }, now_ns);
+// The write is not granted before this node answers, so each waiting get may take the put that the
+// subscription shows. A reader would starve beside a stream of replaces if its pull did not begin.
+void PullDriver::on_revoked(const ObjectId& id, bool is_replaced) {
+  const directory::Located* const known = directory_.known(id);
+  const Version shown = known != nullptr && is_replaced ? known->shape.version : 0;
+  if (shown != 0 && manager_.find_wanted(id) != nullptr) work(false, parts_.now_ns);
+  directory_.forget_locations(id);
+  if (unconfirmed_.contains(id)) unconfirmed_.drop(id);
+  WantedObject* const object = manager_.find_to_locate(id, parts_.now_ns);
+  if (object == nullptr) return;
+  wake();
+  if (object->pull != kNoPull && !manager_.is_finishing(*object) &&
+      manager_.pulled_shape(*object).version == shown) {
+    manager_.finish_replaced(
+        *object, [this](const Want& want) { return calls_.takes_replaced(want); }, parts_.now_ns);
+  }
+  ObjectRecord none;
+  none.being_made = true;
+  manager_.on_located(*object, none, parts_.now_ns);
 }
 
 void PullDriver::retry_refused(const ObjectId& id, Version shown) {
@@ -440,10 +453,8 @@ void PullDriver::handle(const pull_action::Seal& action) {
     return manager_.on_seal_failed(action.id);
   }
   // A holder that has not heard of a scope's end still serves its copy. The next pull comes after
-  // a pause, in which that holder may go, or this node may hear of the scope's next life. A floor
-  // may fall in it too.
-  if (scopes_.covers(copy.spec, CopyArrival::kInMemory) ||
-      store_.floors().refuses(action.id, copy.spec.version)) {
+  // a pause, in which that holder may go, or this node may hear of the scope's next life.
+  if (scopes_.covers(copy.spec, CopyArrival::kInMemory)) {
     refused_[action.id] = copy.spec.version;
     return withdraw(copy, action.id);
   }
@@ -463,13 +474,12 @@ void PullDriver::handle(const pull_action::Seal& action) {
   has_pulled_ = true;
 }
 
-// The leader has shown this node the put, or has ordered the copy. A stream uses no name twice.
+// The leader has shown this node the put. A stream uses no name twice.
 inline bool PullDriver::is_confirmed(const CreateSpec& spec) {
   const directory::Located* const known = directory_.known(spec.id);
   if (known != nullptr && known->shape.version == spec.version) return true;
   const WantedObject* const object = manager_.find_wanted(spec.id);
-  return object != nullptr &&
-         (object->is_wanted_for(Want::Purpose::kReplica) || calls_.is_wanted_by_stream(*object));
+  return object != nullptr && calls_.is_wanted_by_stream(*object);
 }
 
 // The calls that are left keep the object from being pulled again, and wait for the leader's word.

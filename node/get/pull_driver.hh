@@ -75,6 +75,8 @@ class PullDriver : public directory::LocationListener,
   // While set, the pull of the id drops objects for its room instead of waiting for them to move.
   void set_displacing(const ObjectId& id, bool is_displacing);
 
+  // A write has the name's turn, so no copy of the object may be linked, and no further read begin.
+  void on_revoked(const ObjectId& id, bool is_replaced);
   // ---- what happened ---------------------------------------------------------------------------
   // Without copies it also ends a read of shared storage, and tells the ClusterLocator.
   void on_locations(const ObjectId& id, const directory::Located& located) override;
@@ -137,7 +139,6 @@ class PullDriver : public directory::LocationListener,
   [[gnu::noinline]] void work(bool is_due, uint64_t now_ns);
   void count_latency();
   void retry_refused(const ObjectId& id, Version shown);
-  void finish_replaced(WantedObject& object, uint64_t now_ns);
   void deliver_replaced(const Copy& copy);
   bool is_confirmed(const CreateSpec& spec);
   void deliver_unconfirmed(const Copy& copy);

@@ -76,8 +76,7 @@ void UnconfirmedCopies::settle(const ObjectId& id, bool is_confirmed) {
   ClusterParts& cluster = *parts_.cluster;
   const std::optional<ObjectInfo> copy = store.look(entry->ref);
   parts_.admission.wake();
-  if (is_confirmed && copy && !parts_.lifetimes->covers(copy->placement, CopyArrival::kInMemory) &&
-      !store.floors().refuses(id, copy->placement.version)) {
+  if (is_confirmed && copy && !parts_.lifetimes->covers(copy->placement, CopyArrival::kInMemory)) {
     return parts_.gets->on_confirmed(cluster.reporter.seal_reported(entry->ref));
   }
   store.seal_withdrawn(entry->ref);

@@ -129,7 +129,6 @@ std::optional<directory::ObjectShape> VersionWatch::shown_put(const ObjectId& id
 
 void VersionWatch::serve(const Get& get, const directory::ObjectShape& put) {
   if (get.pin_cell) return parts_.gets->fetch_newer(get);
-  parts_.note_shown(get.id, put.version, put.attributes);
   session::Completion completion{};
   completion.tag = get.request.tag;
   completion.set_version(put.version);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/get/version_watch.hh -- parks the gets that wait for a newer version of an object. See
-// "Waiting for a newer version" in docs/internals/replace.md.
+// "Waiting for a newer version" in docs/internals/writes.md.
 #pragma once
 
 #include <cstddef>

@@ -22,7 +22,6 @@ ClusterLocator::ClusterLocator(
       self_(parts.self.node),
       gets_(*parts.gets),
       directory_(cluster.directory),
-      floors_(parts.store.floors()),
       uses_(cluster.uses),
       hints_(cluster.hints),
       fetcher_(cluster.hint_fetcher),
@@ -102,17 +101,13 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
     if (is_for_read) fetcher_.on_lookup(batch);
     directory::Answer answer;
     for (const ObjectId& id : asked) {
-      const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
+      const auto presence = answers.next(answer) ? presence_of(answer) : session::Presence{};
       const bool exists = presence.exists();
-      const bool is_replacing = exists && answer.shape.attributes.is_replacing();
-      if (is_replacing) floors_.raise(id, answer.shape.version);
-      parts_.raise_floor(id, answer.shape.version, answer.shape.attributes);
       const uint32_t new_hint = hints_.learn(id, answer.shown());
       if (is_for_read) fetcher_.on_new_hint(id, new_hint);
       const bool is_remote = presence.place == session::Place::kRemoteMemory;
       found_.push_back({{presence, exists ? answer.shape.version : 0},
                         is_remote && is_use ? note_use(id, answer, batch) : 0,
-                        is_replacing,
                         answer.status == directory::LookupStatus::kMissing,
                         exists && is_cut_off(answer),
                         answer.status == directory::LookupStatus::kUnknown});
@@ -146,12 +141,11 @@ bool ClusterLocator::is_cut_off(const directory::Answer& answer) const {
 }
 
 // The nearest copy counts. This node's own is out of date, because the caller has looked for it.
-session::Presence ClusterLocator::presence_of(const ObjectId& id,
-                                              const directory::Answer& answer) const {
+session::Presence ClusterLocator::presence_of(const directory::Answer& answer) const {
   using directory::CopyState;
   using session::Place;
   if (answer.status == directory::LookupStatus::kRetry) return {};
-  if (answer.status > directory::LookupStatus::kRetry && !directory_.is_deleting(id)) {
+  if (answer.status > directory::LookupStatus::kRetry) {
     return {.metadata_bytes = answer.last_holder,
             .place = may_return(answer.status) ? Place::kUnknown : Place::kLost};
   }
@@ -163,7 +157,7 @@ session::Presence ClusterLocator::presence_of(const ObjectId& id,
     if (state == CopyState::kShared) place = Place::kSharedStorage;
     nearest = std::min(nearest.value_or(place), place);
   }
-  if (!nearest || directory_.is_deleting(id)) return {.place = Place::kNowhere};
+  if (!nearest) return {.place = Place::kNowhere};
   return {answer.shape.data_bytes, answer.shape.metadata_bytes, *nearest};
 }
 

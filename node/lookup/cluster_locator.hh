@@ -20,8 +20,7 @@ namespace obj {
 
 // What a lookup has found for one id.
 struct Whereabouts : session::VersionedPresence {
-  uint32_t holder = 0;  // as in session::LookupHolders
-  bool is_replacing = false;
+  uint32_t holder = 0;      // as in session::LookupHolders
   bool is_kept = false;     // told only of an object whose holder is silent
   bool is_cut_off = false;  // it is not kept, and this node reaches none of its holders
   bool is_absent = false;   // as in session::LookupHolders
@@ -69,13 +68,12 @@ class ClusterLocator {
   void tell_nowhere(const ObjectId& id, uint64_t last_get);
   uint32_t note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch);
   bool is_cut_off(const directory::Answer& answer) const;
-  session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
+  session::Presence presence_of(const directory::Answer& answer) const;
 
   NodeParts& parts_;
   const uint32_t self_;
   GetService& gets_;
   directory::DirectoryClient& directory_;
-  VersionFloors& floors_;
   UseNotices& uses_;
   Hints& hints_;
   HintFetcher& fetcher_;

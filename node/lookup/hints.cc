@@ -35,10 +35,4 @@ uint32_t Hints::holder_of(const ObjectId& id) {
   return 0;
 }
 
-void Hints::keep_house(uint64_t now_ns) {
-  if (now_ns < settle_ns_) return;
-  settle_ns_ = now_ns + kSettleNs;
-  parts_.hints.settle(std::exchange(settling_, parts_.store.clock().now()));
-}
-
 }  // namespace obj

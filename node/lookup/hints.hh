@@ -26,8 +26,6 @@ class Hints {
   void count(bool is_right) { (is_right ? right_ : wrong_)++; }
   // It has not answered in time, so its next hints are passed over.
   void on_slow(uint32_t node) { trust_of(node).skips = kSkips; }
-  // Call it on each tick.
-  void keep_house(uint64_t now_ns);
 
   [[nodiscard]] uint64_t capacity() const { return parts_.hints.capacity(); }
   // Without the direct reads of clients.
@@ -37,8 +35,6 @@ class Hints {
  private:
   // A slow node then delays fewer reads than with a guess, which returns after three.
   static constexpr uint32_t kSkips = 7;
-  // Far longer than the leader waits for the holder of a replaced put before it calls it absent.
-  static constexpr uint64_t kSettleNs = 120'000'000'000;
 
   // Like a direct connection, a hint counts only until its holder's epoch moves. The holder may
   // then have missed a delete, so the directory must name it again.
@@ -58,8 +54,6 @@ class Hints {
   std::array<Trust, 4096> trusts_{};
   uint64_t right_ = 0;
   uint64_t wrong_ = 0;
-  Version settling_ = 0;  // the clock at kSettleNs before `settle_ns_`
-  uint64_t settle_ns_ = 0;
 };
 
 }  // namespace obj

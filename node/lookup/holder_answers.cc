@@ -9,7 +9,7 @@
 #include "node/base/location_reporter.hh"
 #include "node/lookup/holder_links.hh"
 #include "node/members/membership.hh"
-#include "node/put/put_claims.hh"
+#include "node/write/writes.hh"
 #include "node/serve/held_copies.hh"
 
 namespace obj {
@@ -37,7 +37,7 @@ void HolderAnswers::answer(PeerId peer, const peer_wire::HolderQuery& query) {
     auto held = parts_.own_lease.has_begun() ? cluster_.reporter.find_copy(id) : std::nullopt;
     if (!held || (has_unknown_pulls && held->copy.role == CopyRole::kSecondary)) {
       const bool is_parked = query.wait != Wait::kNo && park(peer, id);
-      if (is_parked && query.wait == Wait::kQuietly) cluster_.put_claims.expect(id, query.scope);
+      if (is_parked && query.wait == Wait::kQuietly) parts_.writes->claim_expected(id, query.scope);
       if (!is_parked || query.wait != Wait::kQuietly) answer.entries.push_back({.id = id});
       continue;
     }

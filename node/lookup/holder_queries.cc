@@ -72,7 +72,10 @@ uint64_t HolderQueries::last_denied(const ObjectId& id) const {
 }
 
 void HolderQueries::distrust(const ObjectId& id) {
-  if (Query* const query = queries_.empty() ? nullptr : find(id)) query->is_distrusted = true;
+  if (Query* const query = queries_.empty() ? nullptr : find(id)) {
+    query->is_distrusted = true;
+    subscribe_now(id);  // only the leader tells of the next put
+  }
   cluster_.driver.offers().drop(id);
   if (cluster_.driver.unconfirmed().contains(id)) cluster_.driver.unconfirmed().drop(id);
 }
@@ -287,13 +290,11 @@ void HolderQueries::take(const peer_wire::HolderAnswer& answer,
     subscribe(id, *query);
     return events_.on_not_held(id);
   }
-  if (query->is_guess && !parts_.hints.accepts(HintKey(id), entry.held->shape.version))
-    return end(id);
   if (std::exchange(query->is_hint, false)) cluster_.hints.count(true);
   query->last_denied = 0;
   if (answer.tag >= query->number) query->may_be_parked = false;
   directory::DirectoryClient& directory = directory_;
-  const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);
+  const bool is_behind = directory.is_absent(answer.holder.node);
   // Other nodes may want it too, and only the directory can place this one in their tree.
   const bool may_be_broadcast = (query->is_deferred || query->stage == Stage::kParked) &&
                                 entry.held->shape.data_bytes >= directory::kBroadcastBytesMin;

@@ -148,16 +148,10 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere, 
   if (local && local->sealed) {
     if (is_use) parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;
-    parts_.note_shown(id, here.version, here.attributes);
-    return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version},
-            0,
-            here.attributes.is_replacing()};
+    return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version}};
   }
   if (const SpillCopy* const copy = parts_.find_cold(id)) {
-    parts_.note_shown(id, copy->version, copy->attributes);
-    return {{{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version},
-            0,
-            copy->attributes.is_replacing()};
+    return {{{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version}};
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (parts_.is_withheld(id)) return {};
@@ -179,7 +173,6 @@ void LookupService::answer(const Batch& batch) {
     for (size_t i = 0; i < found.size(); i++) {
       std::memcpy(&results[i * each_bytes],
                   static_cast<const session::VersionedPresence*>(&found[i]), each_bytes);
-      holders.replacing |= uint64_t{found[i].is_replacing} << i;
       holders.absent |= uint64_t{found[i].is_absent} << i;
       holders.nodes[i] = found[i].holder;
     }

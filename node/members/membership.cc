@@ -8,7 +8,7 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/object_deleter.hh"
 
 namespace obj {
 
@@ -40,7 +40,6 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
 }
 
 void Membership::step(uint64_t now_ns) {
-  leader_clock_.advance(now_ns);
   parts_.saved_clock.save(parts_.store.clock());
   review_.step(now_ns);
   if (!directory_.has_leader()) stage_ = Stage::kAway;
@@ -56,8 +55,7 @@ void Membership::step(uint64_t now_ns) {
     stage_ = Stage::kListing;
     directory_.report_to_leader();
   }
-  if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
-    send_ready();
+  is_reviewed ? send_ready() : tell_hidden_copies();
   if (stage_ >= Stage::kListing) renew_if_due(now_ns);
   if (now_ns >= save_mark_ns()) save(record_.store, record_.unconfirmed_from);
   timer_.fire_by(std::min(holds_inventory_ ? hold_until_ns_ : kForeverNs, save_mark_ns()));
@@ -81,9 +79,7 @@ bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byt
 
 void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
-  connection_++;
   timer_.wake();
-  has_wanted_flush_ = false;
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
   pages_sent_ = 0;
@@ -109,9 +105,6 @@ void Membership::take(const membership::Welcome& welcome) {
   if (stage_ != Stage::kGreeting) return;
   stage_ = Stage::kOwing;
   started_ = welcome.clock - std::min(welcome.clock, parts_.store.clock().now_ns() - started_ns_);
-  // It runs on only from a time that was read after this message.
-  leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
-  leader_clock_.observe(welcome.clock);
   directory_.forget_absences();
   asked_.for_each([this](uint64_t /*tag*/, const Question& question) { send(question.message); });
   events_.on_welcome();
@@ -154,7 +147,7 @@ void Membership::send_ready() {
   if (told_hidden_ && stage_ == Stage::kAdmitted) {
     directory_.send_to_leader(directory::Topic::kMembers, ready.bytes());
   }
-  events_.on_flush();
+  events_.on_listed();
   directory_.send_after_reports(directory::Topic::kMembers, ready.bytes());
 }
 
@@ -195,32 +188,6 @@ void Membership::take(const membership::Renewed& renewed) {
   if (stage_ < Stage::kListing) return;
   parts_.own_lease.extend(renewed.sent, renewed.lease_ms);
   renew_every_ns_ = std::min(to_ns(renewed.lease_ms) / 10, kRenewEveryNsMax);
-}
-
-// ---- flushes ------------------------------------------------------------------------------------
-
-// The leader does not count on the reports of a node that is still listing them.
-void Membership::take(const membership::Flush& flush) {
-  has_wanted_flush_ = false;
-  if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
-    return send(membership::Flushed{flush.round});
-  }
-  if (!parts_.tombstones->has_pending_removals()) return send_flushed(flush.round);
-  parts_.tombstones->secure({}, [this, flush, connection = connection_](bool /*is_durable*/) {
-    if (connection == connection_) send_flushed(flush.round);
-  });
-}
-
-// If storage has not confirmed its removals, the leader must send this node every delete.
-void Membership::send_flushed(uint64_t round) {
-  if (has_hidden_copies() != told_hidden_) send_ready();
-  events_.on_flush();
-  const membership::ToLeader flushed = membership::Flushed{round};
-  directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
-}
-
-void Membership::want_flush() {
-  if (is_welcome() && !std::exchange(has_wanted_flush_, true)) send(membership::FlushWanted{});
 }
 
 // ---- the journal --------------------------------------------------------------------------------

@@ -18,6 +18,7 @@
 #include "base/version_clock.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
+#include "node/base/local_tombstones.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/inherited_journal.hh"
 #include "node/members/return_review.hh"
@@ -33,8 +34,8 @@ class Membership : private directory::TopicListener {
     std::function<void()> on_welcome;
     // is_admitted() has become true.
     std::function<void()> on_admitted;
-    // Pulls that go by a holder's answer must subscribe now.
-    std::function<void()> on_flush;
+    // What it sends now reaches the leader before the node is admitted.
+    std::function<void()> on_listed;
     // Another node has announced a restart, or is present again.
     std::function<void(directory::NodeId, bool is_restarting)> on_restarting;
   };
@@ -61,13 +62,13 @@ class Membership : private directory::TopicListener {
   bool allows_stale_reads() const { return !parts_.own_lease.is_required(); }
   // The node has applied the removals that it had missed.
   bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
-  // The leader's clock shows at least this.
-  Version leader_clock() const { return leader_clock_.now(); }
-  void observe_leader(Version clock) { leader_clock_.observe(clock); }
   // The part of a tombstone that spares the puts of Record::unconfirmed_from.
   directory::Tombstone narrow(directory::Tombstone tombstone) const;
-  // See membership::FlushWanted.
-  void want_flush();
+  // Tells the leader at once if the node has begun or ceased to have copies that it does not
+  // report.
+  void tell_hidden_copies() {
+    if (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_) send_ready();
+  }
 
   // A drain outlasts a crash, and ends with say_goodbye().
   Drain drain() const { return record_.drain; }
@@ -94,8 +95,8 @@ class Membership : private directory::TopicListener {
   void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
 
   ReturnReview& review() { return review_; }
-  // The removals that the leader stores for absent members.
-  uint64_t owed_removals() const { return owed_removals_; }
+  // Counts those in this node's journal, and those that the leader stores for absent members.
+  uint64_t tombstones() const { return parts_.tombstones->size() + owed_removals_; }
 
  private:
   // How long a standby waits for withheld records.
@@ -140,7 +141,6 @@ class Membership : private directory::TopicListener {
   void take(const directory::membership::Proceed& proceed);
   void take(const directory::membership::Admitted& admitted);
   void take(const directory::membership::Renewed& renewed);
-  void take(const directory::membership::Flush& flush);
   void take(const directory::membership::Stored& stored) { directory_.set_mark(stored.mark); }
   void take(const directory::membership::Left& left);
   void take(const directory::membership::Owed& owed);
@@ -153,7 +153,6 @@ class Membership : private directory::TopicListener {
   void send_ready();
   void renew_if_due(uint64_t now_ns);
   void renew();
-  void send_flushed(uint64_t round);
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
@@ -172,17 +171,14 @@ class Membership : private directory::TopicListener {
   uint64_t life_ = parts_.self.incarnation;  // see membership::Hello
 
   Stage stage_ = Stage::kAway;
-  uint64_t connection_ = 0;  // counts them
   size_t pages_sent_ = 0;
   const uint64_t started_ns_ = parts_.store.clock().now_ns();
   Version started_ = 0;  // the same by the leader's clock, or a little earlier
-  VersionClock leader_clock_;
   uint64_t saved_ns_ = 0;
   uint64_t saving_drain_until_ns_ = 0;
   bool told_hidden_ = false;
   uint64_t told_dropped_ = 0;
-  bool has_wanted_flush_ = false;  // since the last Flush
-  uint64_t renewed_ns_ = 0;        // when the last Renew was sent
+  uint64_t renewed_ns_ = 0;  // when the last Renew was sent
   uint64_t renew_every_ns_ = kRenewEveryNsMax;
 
   bool was_admitted_ = false;  // since the start

@@ -8,9 +8,10 @@
 
 #include "base/fields.hh"
 #include "base/log.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/object_deleter.hh"
 #include "node/get/get_service.hh"
 #include "node/scope/lifetimes.hh"
+#include "node/write/write_link.hh"
 
 namespace obj {
 namespace {
@@ -51,7 +52,7 @@ ReturnReview::ReturnReview(NodeParts& parts, Timer& timer, Confirm confirm)
   parts_.storage->set_screen([this](const SpillCopy& copy) {
     if (parts_.tombstones->covers(copy)) return Screening::kRemove;
     if (may_release() && !is_doubted({copy.id, copy.version}) &&
-        !parts_.store.floors().refuses(copy.id, copy.version)) {
+        !hidden_.contains({copy.id, copy.version})) {
       return Screening::kServe;
     }
     want_pass();
@@ -62,7 +63,7 @@ ReturnReview::ReturnReview(NodeParts& parts, Timer& timer, Confirm confirm)
 }
 
 void ReturnReview::set_policy(UnconfirmedPolicy policy) {
-  if (std::exchange(policy_, policy) != policy) want_pass();
+  if (std::exchange(policy_, policy) != policy) show_all();
 }
 
 void ReturnReview::on_heard(directory::Doubt doubt) {
@@ -76,8 +77,20 @@ void ReturnReview::on_heard(directory::Doubt doubt) {
 }
 
 void ReturnReview::hide(const PutName& put) {
-  parts_.store.floors().hide(put.id, put.version);
+  hidden_.insert(put);
   withhold(put);
+  want_pass();
+}
+
+void ReturnReview::show(const PutName& put) {
+  if (hidden_.erase(put) > 0 && !is_doubted(put)) release(put);
+  timer_.wake();
+}
+
+void ReturnReview::show_all() {
+  std::erase_if(hidden_, [this](const PutName& put) {
+    return !parts_.cluster->write_link.holdership().decided().contains(put);
+  });
   want_pass();
 }
 
@@ -149,6 +162,7 @@ void ReturnReview::forget_doubts() {
     doubted_up_to_ = 0;
     erase(doubt_key());
   }
+  std::erase_if(hidden_, [this](const PutName& put) { return !is_withheld(put); });
   bool awaits_storage = false;
   std::erase_if(unconfirmed_, [&](const PutName& put) {
     if (!serves_all && is_withheld(put)) return false;
@@ -265,6 +279,7 @@ void ReturnReview::end_pass() {
 
 void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed) {
   if (is_confirmed) {
+    if (unconfirmed_.contains(put)) hidden_.erase(put);
     if (unconfirmed_.erase(put) > 0 && parts_.journal != nullptr) {
       parts_.journal->erase(JournalTable::kNode, unconfirmed_key(put));
     }
@@ -279,13 +294,9 @@ void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed
 }
 
 // A pulled copy of the id gives way. A later put on this node replaces the withheld one. An earlier
-// put, a floor, or a create that may yet be aborted, leaves it withheld until the next pass.
+// put, or a create that may yet be aborted, leaves it withheld until the next pass.
 void ReturnReview::release(const PutName& put) {
-  if (!is_withheld(put)) return;
-  if (parts_.store.floors().refuses(put.id, put.version)) {
-    pass_ns_ = std::min(pass_ns_, timer_.now_ns() + kFloorRepeatNs);
-    return;
-  }
+  if (!is_withheld(put) || hidden_.contains(put)) return;
   const auto info = parts_.store.look_up(put.id);
   const SpilledObject* const record =
       parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;

@@ -50,8 +50,11 @@ class ReturnReview {
 
   void step(uint64_t now_ns);
 
-  // Withholds this node's put for as long as the leader shows another one.
+  // Withholds this node's put whatever the policy, until one of the next two calls.
   void hide(const directory::PutName& put);
+  void show(const directory::PutName& put);
+  // It leaves out the puts of decided writes.
+  void show_all();
   // Another put has the name. This one is withheld from now on, or dropped if nobody would miss it.
   void give_way(const directory::PutName& put);
   // A record of the put is withheld until another member confirms it.
@@ -62,7 +65,6 @@ class ReturnReview {
 
   static constexpr size_t kRequestsMax = 8;
   static constexpr uint64_t kRepeatAfterNs = 10'000'000'000;
-  static constexpr uint64_t kFloorRepeatNs = 250'000'000;
 
   bool may_release() const { return has_heard_ || policy_ == UnconfirmedPolicy::kServe; }
   bool is_doubted(const PutName& put) const;
@@ -95,6 +97,7 @@ class ReturnReview {
   // The journal has both. The bound stands for puts that no pass has seen yet; 0: there are none.
   Version doubted_up_to_ = 0;
   std::set<PutName> unconfirmed_;
+  std::set<PutName> hidden_;
   size_t syncs_ = 0;
 
   uint64_t pass_ns_ = kForeverNs;  // when the next pass begins

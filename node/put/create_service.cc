@@ -8,7 +8,7 @@
 
 #include "base/parse.hh"
 #include "node/get/pull_driver.hh"
-#include "node/put/put_service.hh"
+#include "node/write/writes.hh"
 #include "node/replicas/replication.hh"
 #include "store/shared/slot.hh"
 
@@ -51,14 +51,19 @@ void CreateService::start(const Pending& create) {
   if (refuse(create.request, spec.attributes)) return;
   if (refuse_over_withheld(parts_, create.request, spec.id, spec.attributes)) return;
   if (refuse_at_limit(create.request, spec.id)) return;
-  if (parts_.cluster == nullptr || spec.attributes.is_replacing() || parts_.held_put(spec.id))
-    return submit(create);
+  if (spec.attributes.is_replacing()) return submit(create);
+  Writes& writes = *parts_.writes;
+  if (writes.is_open(spec.id)) return wait(create, Pending::Wait::kRival);
+  if (parts_.cluster == nullptr || parts_.held_put(spec.id)) return submit(create);
   if (has_rival(spec.id)) return wait(create, Pending::Wait::kRival);
-  PutClaims& claims = parts_.cluster->put_claims;
-  if (claims.has_turn(spec.id, spec.attributes->scope)) return submit(create);
+  if (writes.has_turn(spec.id, spec.attributes->scope)) return submit(create);
   wait(create, Pending::Wait::kTurn);
-  claims.claim({spec.id, spec.data_bytes, spec.metadata_bytes, spec.attributes, create.access},
-               {this, create.request, create.deadline_ns, create.misses_fast});
+  writes.claim_early({.id = spec.id,
+                      .data_bytes = spec.data_bytes,
+                      .metadata_bytes = spec.metadata_bytes,
+                      .attributes = spec.attributes,
+                      .access = create.access},
+                     *this, create.request, create.deadline_ns, create.misses_fast);
 }
 
 void CreateService::submit(const Pending& create) {
@@ -74,13 +79,15 @@ void CreateService::submit(const Pending& create) {
 
 // That put may yet fail, so the name does not exist.
 bool CreateService::has_rival(const ObjectId& id) const {
-  if (parts_.cluster != nullptr && parts_.cluster->put_claims.is_awaited(id)) return true;
+  if (parts_.writes->is_open(id)) return true;
   const auto object = parts_.store.look_up(id);
   return object && !object->sealed && object->creator <= kClientSessionMax;
 }
 
 [[gnu::noinline]] void CreateService::wait(const Pending& create, Pending::Wait what) {
   if (what == Pending::Wait::kRival) {
+    if (create.misses_fast && parts_.writes->is_deleting(create.spec.id))
+      return parts_.answer(create.request, Outcome::kUnavailable, "it is being deleted: try again");
     if (create.misses_fast) return parts_.answer(create.request, Outcome::kExists);
     behind_rivals_.push_back(create.request);
     rival_timer_.wake();
@@ -98,14 +105,14 @@ void CreateService::retry_behind_rivals() {
     const Pending& create = pending_.at(ticket_of(request).tag);
     const ObjectId id = create.spec.id;
     uint64_t deadline_ns = create.deadline_ns;
-    if (parts_.cluster != nullptr && parts_.cluster->put_claims.is_awaited(id))
-      deadline_ns = std::max(deadline_ns, create.began_ns + PutClaims::kLeastNs);
+    if (parts_.writes->is_open(id))
+      deadline_ns = std::max(deadline_ns, create.began_ns + Writes::kLeastNs);
     if (!has_rival(id)) {
       start(take(request));
     } else if (parts_.now_ns >= deadline_ns) {
       take(request);
       parts_.answer(request, Outcome::kTimeout,
-                    "a client of this node is putting it, and has neither sealed nor aborted it in "
+                    "a client of this node is writing it, and has neither sealed nor aborted it in "
                     "the time given; `objctl stat` names that process");
     } else {
       behind_rivals_.push_back(request);
@@ -129,18 +136,10 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
     return true;
   }
   if (!attributes) return false;
-  parts_.put_service->expect(attributes);
-  if (attributes->is_durable && parts_.storage == nullptr) {
-    parts_.answer(request, Outcome::kUnavailable,
-                  "a durable put needs storage, and this node has none: set spill_directory, or "
-                  "put it on another node");
-    return true;
-  }
-  if (parts_.cluster != nullptr || attributes->replicas == 1) return false;
-  parts_.answer(
-      request, Outcome::kUnavailable,
-      std::to_string(attributes->replicas) + " replicas need as many nodes, but " + kNoClusterText);
-  return true;
+  parts_.writes->expect(attributes);
+  const std::optional<WriteFailure> lack = find_lack(parts_, attributes);
+  if (lack) parts_.answer(request, lack->outcome, lack->why);
+  return lack.has_value();
 }
 
 // It does not wait: what clients can release is not what fills the limit.
@@ -170,7 +169,7 @@ void CreateService::answer(const Pending& create, const CreateOutcome& outcome) 
   const Error& error = outcome.result.error();
   if (error.code == ErrorCode::kExists && has_rival(create.spec.id))
     return wait(create, Pending::Wait::kRival);
-  if (parts_.cluster != nullptr) parts_.cluster->put_claims.give_back(create.spec.id);
+  parts_.writes->give_back(create.spec.id);
   std::string detail;
   if (error.code == ErrorCode::kOutOfMemory) {
     parts_.counters.out_of_memory++;
@@ -194,9 +193,7 @@ void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
   if (refuse_over_withheld(parts_, request, put.id, put.attributes)) return;
-  const bool is_claimed = parts_.cluster != nullptr && !put.attributes.is_replacing() &&
-                          parts_.cluster->put_claims.is_awaited(put.id);
-  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing() || is_claimed) {
+  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing()) {
     return parts_.answer(request, Outcome::kNoRoom);
   }
   if (refuse_at_limit(request, put.id)) return;
@@ -213,25 +210,22 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   std::memcpy(parts_.arena.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
   parts_.counters.puts++;
-  parts_.put_service->add({request, created->ref, parts_.now_ns,
-                           deadline_after_ms(parts_.now_ns, put.timeout_ms), put.terms,
-                           put.access});
+  parts_.writes->add({request, created->ref, deadline_after_ms(parts_.now_ns, put.timeout_ms),
+                      put.terms, put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   parts_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   parts_.admission.wake();
-  parts_.put_service->add({request, seal.ref, parts_.now_ns,
-                           deadline_after_ms(parts_.now_ns, seal.timeout_ms), seal.terms,
-                           seal.access});
+  parts_.writes->add({request, seal.ref, deadline_after_ms(parts_.now_ns, seal.timeout_ms),
+                      seal.terms, seal.access});
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
   parts_.counters.aborts++;
   const auto object = parts_.cluster != nullptr ? parts_.store.look(abort.ref) : std::nullopt;
-  if (object && object->creator == request.session)
-    parts_.cluster->put_claims.give_back(object->placement.id);
+  if (object && object->creator == request.session) parts_.writes->give_back(object->placement.id);
   parts_.admission.wake();
   parts_.answer(request, parts_.store.abort(abort.ref, request.session));
 }
@@ -239,7 +233,7 @@ void CreateService::abort(RequestId request, const op::Abort& abort) {
 void CreateService::forget(const Pending& create) {
   switch (create.wait) {
     case Pending::Wait::kRival: std::erase(behind_rivals_, create.request); break;
-    case Pending::Wait::kTurn: parts_.cluster->put_claims.cancel(create.spec.id); break;
+    case Pending::Wait::kTurn: parts_.writes->give_back(create.spec.id, create.request); break;
     case Pending::Wait::kRoom: parts_.admission.cancel(ticket_of(create.request)); break;
   }
 }

@@ -14,7 +14,7 @@
 #include "node/base/operation.hh"
 #include "node/get/get_service.hh"
 #include "node/put/memory_governor.hh"
-#include "node/put/put_claims.hh"
+#include "node/write/writes.hh"
 
 namespace obj {
 
@@ -59,7 +59,7 @@ class CreateService : private AdmissionListener, private Claimant {
   // A create without an answer.
   struct Pending {
     enum class Wait : uint8_t {
-      kRival,  // another client of this node is putting the name
+      kRival,  // another client of this node is writing the name
       kTurn,
       kRoom,
     };
@@ -81,9 +81,8 @@ class CreateService : private AdmissionListener, private Claimant {
   Pending take(RequestId request);
   void forget(const Pending& create);
   // Claimant.
-  void on_granted(RequestId request, const ObjectId& /*id*/) override { submit(take(request)); }
-  void on_refused(RequestId request, const ObjectId& /*id*/) override { take(request); }
-  void on_overtaken(RequestId request, const ObjectId& /*id*/) override { start(take(request)); }
+  void on_granted(RequestId request) override { submit(take(request)); }
+  void on_refused(RequestId request) override { take(request); }
 
   // These return true if this node cannot take such a put. They have then answered the request.
   bool refuse_at_limit(RequestId request, const ObjectId& id);

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/parse.hh"
-#include "node/put/put_service.hh"
+#include "node/write/writes.hh"
 
 namespace obj {
 namespace {
@@ -92,7 +92,7 @@ uint64_t ScopedPuts::quota_of(ScopeId scope) const {
 
 uint64_t ScopedPuts::used_bytes(ScopeId scope) const {
   const auto reserved = reserved_bytes_.find(scope);
-  return parts_.lifetimes->uses().of(scope).bytes + parts_.put_service->unpublished_bytes(scope) +
+  return parts_.lifetimes->uses().of(scope).bytes + parts_.writes->unpublished_bytes(scope) +
          (reserved != reserved_bytes_.end() ? reserved->second : 0);
 }
 
@@ -211,7 +211,7 @@ ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
 
 // Its creates fail, and its unsealed objects are deleted, also of sessions that have closed it.
 void ScopedPuts::on_ended(ScopeId scope) {
-  parts_.put_service->on_scope_ended(scope);
+  parts_.writes->on_scope_ended(scope);
   std::vector<RequestId> refused;
   if (const auto queue = queues_.find(scope); queue != queues_.end()) {
     for (const Waiting& waiting : std::exchange(queue->second.waiting, {})) {

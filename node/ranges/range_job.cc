@@ -159,7 +159,6 @@ void RangeJob::schedule(uint32_t index, Next next) {
 }
 
 bool RangeJob::set_put(RangeTask& task, const ObjectShape& shape) const {
-  sources_.parts.raise_floor(task.id(), shape.version, shape.attributes);
   return task.set_put(shape, terms_.placing);
 }
 

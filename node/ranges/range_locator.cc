@@ -37,7 +37,7 @@ void RangeLocator::begin(uint32_t count, const Terms& terms) {
 void RangeLocator::find(uint32_t index, const ObjectId& id, const session::RangeAdvice& advice,
                         directory::Answer& answer) {
   const uint32_t ticket = advice.ticket.node != parts_.self.node ? advice.ticket.node : 0;
-  searches_[index] = {id, &answer, advice.version_min, ticket, ticket != 0};
+  searches_[index] = {id, &answer, ticket, ticket != 0};
   if (ticket != 0) return for_holders_.push_back(index);
   advice.follows_hint != 0 ? for_hints_.push_back(index) : ask_directory(index);
 }
@@ -129,9 +129,7 @@ bool RangeLocator::is_usable(const Search& search, SourceNode holder,
   if (!entry.held || entry.id != search.id || !(entry.is_shown || search.is_by_ticket))
     return false;
   const ClusterParts& cluster = *parts_.cluster;
-  const Version version = entry.held->shape.version;
-  return version >= search.version_min && parts_.hints.accepts(HintKey(search.id), version) &&
-         !cluster.directory.is_absent(holder.node) && !cluster.directory.is_deleting(search.id) &&
+  return !cluster.directory.is_absent(holder.node) &&
          !cluster.driver.peers().failed_paths().is_avoided(holder);
 }
 
@@ -185,10 +183,6 @@ void RangeLocator::on_directory_answer(uint32_t index) {
   Search& search = searches_[index];
   directory::Answer& answer = *search.answer;
   cluster.hint_fetcher.on_new_hint(search.id, cluster.hints.learn(search.id, answer.shown()));
-  // The answer may be older than a delete that this node has begun.
-  if (answer.status != LookupStatus::kRetry && cluster.directory.is_deleting(search.id)) {
-    answer.status = LookupStatus::kUnknown;
-  }
   search.is_denied = answer.status != LookupStatus::kFound;
   if (!search.is_denied || search.holder == 0 || terms_.misses_fast) end(index, false);
 }

@@ -56,8 +56,7 @@ class RangeLocator {
   struct Search {
     ObjectId id{};
     directory::Answer* answer = nullptr;  // null: it has ended
-    Version version_min = 0;
-    uint32_t holder = 0;  // whose answer is awaited
+    uint32_t holder = 0;                  // whose answer is awaited
     bool is_by_ticket = false;
     bool asks_directory = false;
     bool is_denied = false;  // by the directory, in `answer`

@@ -9,7 +9,7 @@
 
 #include "base/log.hh"
 #include "node/base/location_reporter.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/object_deleter.hh"
 #include "node/replicas/replication.hh"
 
 namespace obj {

@@ -10,6 +10,7 @@
 #include "node/get/get_service.hh"
 #include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
+#include "node/write/writes.hh"
 #include "store/extent_allocator.hh"
 #include "store/object_entry.hh"
 
@@ -360,7 +361,7 @@ PoolGiver::OfferState PoolGiver::offer(const Placement& object, const replicatio
   const bool is_stored = object.attributes.is_durable() || parts_.find_record(object.id);
   needed_until_ns_ = now_ns() + kStallNs;
   if (!may_fit || is_stored || !link_.has_session() || refused_.contains(object.id) ||
-      parts_.cluster->directory.is_deleting(object.id)) {
+      parts_.writes->is_open(object.id)) {
     return OfferState::kUnwanted;
   }
   if (!has_window(guest.bytes)) return OfferState::kLater;

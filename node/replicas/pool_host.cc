@@ -53,8 +53,7 @@ bool PoolHost::is_within_quota(const replication::Guest& guest, uint64_t bytes) 
 std::optional<Placement> PoolHost::take(const Placement& copy, const replication::Guest& guest) {
   // The leader has made it one, because the giver's copy has gone.
   if (copy.role == CopyRole::kPrimary) return copy;
-  if (!takes_guests_ || parts_.cluster->directory.is_deleting(copy.id) ||
-      !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
+  if (!takes_guests_ || !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
     return std::nullopt;
   }
   auto primary = parts_.store.promote(copy.ref);

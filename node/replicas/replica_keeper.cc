@@ -139,9 +139,6 @@ void ReplicaKeeper::start_pull(const Fetch& fetch) {
   started.told.arriving_ns = now_ns();
   const bool is_awaited = order.action == Action::kKeepForPut || order.is_urgent;
   parts_.gets->fetch_replica(order.id, is_awaited ? PullClass::kWait : PullClass::kPrefetch);
-  // The read begins at once, and the subscription travels beside it.
-  if (order.source)
-    driver_.locate(order.id, {order.source->shape, 1, {order.source->location}}, now_ns());
 }
 
 void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome,

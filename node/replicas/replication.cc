@@ -9,50 +9,11 @@
 #include "directory/replication_messages.hh"
 #include "node/base/node_parts.hh"
 #include "node/get/pull_driver.hh"
-#include "node/put/put_service.hh"
+#include "node/write/write_link.hh"
+#include "node/write/writes.hh"
 
 namespace obj {
 namespace {
-
-// Puts the reconciler's answers about a put into words.
-PutNews news_of(const replication::Answer& answer) {
-  using replication::AnswerCode;
-  using session::Outcome;
-  const std::string wanted = std::to_string(answer.wanted) + " replicas were asked for, but ";
-  const std::string possible =
-      std::to_string(answer.possible) + (answer.possible == 1 ? " node" : " nodes");
-  const std::string node = "node " + std::to_string(answer.node);
-  switch (answer.code) {
-    case AnswerCode::kSecured: return {};
-    case AnswerCode::kDamaged:
-      return {Outcome::kUnavailable, "its record in this node's storage is damaged"};
-    case AnswerCode::kOtherPut: return {Outcome::kExists, "another node has put this id"};
-    case AnswerCode::kUnknown: break;
-    case AnswerCode::kTooFewNodes:
-      return {Outcome::kUnavailable,
-              wanted + "the cluster has only " + possible +
-                  " that can take one: start more nodes or ask for fewer (see `objctl nodes`)",
-              true};
-    case AnswerCode::kTooFewWithStorage:
-      return {Outcome::kUnavailable,
-              wanted + "the cluster has only " + possible +
-                  " with storage, which a durable put needs: set "
-                  "spill_directory on more nodes, or ask for fewer",
-              true};
-    case AnswerCode::kNoRoom:
-      return {Outcome::kOutOfMemory, wanted + "only " + possible + " had room for one", true};
-    case AnswerCode::kCopyFailed:
-      return {Outcome::kUnavailable,
-              wanted + node + " could not fetch or store a copy (" + answer.cause() +
-                  "), and no other node can take its place",
-              true};
-    case AnswerCode::kRival:
-      return {Outcome::kExists,
-              wanted + node + " has another put of this id, and no other node can take its place",
-              true};
-  }
-  return {Outcome::kUnavailable, "the directory did not record the object: its table may be full"};
-}
 
 // Null: the message is no order with this action.
 const replication::Order* order_in(const replication::ToNode& message, replication::Action action) {
@@ -73,8 +34,7 @@ Replication::Replication(NodeParts& parts, ClusterParts& cluster, std::string fa
       keeper_(parts, cluster.driver, *this, digests_),
       drainer_(parts, *this, digests_, timer_, seed),
       host_(parts, pool == PoolMode::kOn),
-      giver_(parts, *this, host_, pool != PoolMode::kOff),
-      commits_(parts, cluster, *this) {
+      giver_(parts, *this, host_, pool != PoolMode::kOff) {
   directory_.listen(directory::Topic::kReplicas, *this);
   if (membership_.drain() != Membership::Drain::kOff) drainer_.resume();
 }
@@ -101,19 +61,6 @@ void Replication::on_directory_queried(size_t /*directory*/) {
   inbox_.clear();
   is_new_session_ = true;
   summary_.is_partial = true;
-}
-
-// Two nodes that have observed the same version would stamp the same next one, and a PutName tells
-// puts apart by nothing else. So the version's low bits become those of the node's number, and bit
-// 12 says whether the put is pending. Plain puts follow each other too fast for 12 bits of the
-// number: the clock would run ahead.
-void Replication::set_version_apart(bool is_pending) {
-  const Version node_mask = is_pending ? kPendingBit - 1 : 255;
-  VersionClock& clock = parts_.store.clock();
-  Version next = clock.now() + 1;
-  next += (parts_.self.node - next) & node_mask;
-  if (((next & kPendingBit) != 0) != is_pending) next += kPendingBit;
-  clock.observe(next - 1);
 }
 
 std::string Replication::why_no_leader() const {
@@ -145,20 +92,14 @@ void Replication::start_session() {
   end_listings();
   outbox_.clear();
   must_tell_ = true;
-  parts_.put_service->on_admitted();
+  parts_.writes->on_admitted();
   drainer_.on_new_session();
   giver_.start_over();
 }
 
-// A node that is deleting an id must not find its put again.
-void Replication::take(replication::Order order) {
-  if (directory_.is_deleting(order.id)) order.source.reset();
-  keeper_.on_order(order);
-}
-
 void Replication::take(const replication::Answer& answer) {
   if (answer.purpose == replication::Purpose::kPut) {
-    parts_.put_service->on_news(answer.id, answer.origin, news_of(answer));
+    parts_.writes->on_replicas(answer);
   } else {
     drainer_.on_answer(answer);
   }
@@ -167,7 +108,7 @@ void Replication::take(const replication::Answer& answer) {
 // ---- drain --------------------------------------------------------------------------------------
 
 void Replication::start_drain(uint64_t now_ns) {
-  parts_.store.floors().show_hidden();  // or the drain would wait for them without end
+  membership_.review().show_all();  // or the drain would wait for them without end
   drainer_.start(now_ns);
   follow_drain();
 }
@@ -181,8 +122,8 @@ void Replication::close() {
   host_.close();
   must_tell_ = true;
   follow_drain();
-  commits_.refuse_fetches();
-  parts_.put_service->replacer().abort_uncommitted();
+  parts_.cluster->write_link.stager().refuse_fetches();
+  parts_.writes->fail_undecided_puts();
 }
 
 void Replication::follow_drain() {
@@ -258,7 +199,6 @@ bool Replication::is_state_due() {
 }
 
 void Replication::flush() {
-  commits_.flush();
   giver_.step(keeper_.is_fetching());
   if (is_new_session_) {
     outbox_.clear();  // start_session() repeats what is open

@@ -18,7 +18,6 @@
 #include "node/base/config.hh"
 #include "node/base/node_parts.hh"
 #include "node/members/membership.hh"
-#include "node/put/commit_agent.hh"
 #include "node/replicas/drainer.hh"
 #include "node/replicas/pool_giver.hh"
 #include "node/replicas/pool_host.hh"
@@ -46,11 +45,9 @@ class Replication : private directory::TopicListener {
   // A change of this node's state waits for the message that takes the news of cache objects.
   void add_state_to_bundle();
 
-  // Call it right before the seal of a put. `is_pending`: it waits for other nodes or for storage.
-  void set_version_apart(bool is_pending);
   // Asks that enough nodes keep the sealed object, or withdraws that request.
-  void replicate(const Placement& object, bool is_withdrawn) {
-    send(replication::Request{object.id, object.origin, replication::Purpose::kPut, is_withdrawn});
+  void replicate(const ObjectId& id, uint32_t origin, bool is_withdrawn) {
+    send(replication::Request{id, origin, replication::Purpose::kPut, is_withdrawn});
   }
   // Returns a sentence with the cause, or "" if this node reaches the leader.
   std::string why_no_leader() const;
@@ -83,8 +80,6 @@ class Replication : private directory::TopicListener {
   Drainer& drainer() { return drainer_; }
   const Drainer& drainer() const { return drainer_; }
   PoolGiver& giver() { return giver_; }
-  CommitAgent& commits() { return commits_; }
-  const CommitAgent& commits() const { return commits_; }
   const PoolGiver& giver() const { return giver_; }
   PoolHost& host() { return host_; }
   const PoolHost& host() const { return host_; }
@@ -101,7 +96,7 @@ class Replication : private directory::TopicListener {
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void on_directory_queried(size_t directory) override;
 
-  void take(replication::Order order);
+  void take(const replication::Order& order) { keeper_.on_order(order); }
   void take(const replication::GuestOrder& order) { keeper_.on_order(order); }
   void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);
@@ -130,7 +125,6 @@ class Replication : private directory::TopicListener {
   PoolGiver giver_;
   bool is_draining_ = false;
   bool is_stopping_ = false;
-  CommitAgent commits_;
 
   // Messages wait for the timer, because a release order must be judged by the current time.
   std::vector<replication::ToNode> inbox_;

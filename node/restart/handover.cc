@@ -12,6 +12,7 @@
 #include "base/log.hh"
 #include "node/session/acceptor.hh"
 #include "node/session/client_memory.hh"
+#include "node/write/write_link.hh"
 #include "store/succession.hh"
 
 namespace obj {
@@ -124,7 +125,7 @@ std::string Handover::why_busy() {
   for (const Session* const session : sessions_.all()) {
     for (const Session::OpenRequest& open : session->open_requests()) {
       if (can_repeat(open.request.op) ||
-          core_.parts().put_service->can_repeat({session->id(), open.request.tag})) {
+          core_.parts().writes->can_repeat({session->id(), open.request.tag})) {
         continue;
       }
       return std::string(text_of_work(open.request.op)) + " of " +
@@ -148,12 +149,14 @@ void Handover::freeze_sessions(ManifestFile& out) {
     for (const Session::OpenRequest& open : session->open_requests()) {
       out.add(manifest::Request{session->id(), open.taken_ns,
                                 std::bit_cast<decltype(manifest::Request::bytes)>(open.request)});
-      core_.parts().put_service->take_back({session->id(), open.request.tag},
-                                           open.request.op == session::RequestOp::kPutInline);
+      core_.parts().writes->take_back({session->id(), open.request.tag},
+                                      open.request.op == session::RequestOp::kPutInline);
       core_.service().handle(caller, 0, op::Cancel{open.request.tag}, monotonic_ns());
     }
   }
-  if (core_.parts().cluster != nullptr) core_.parts().cluster->put_claims.give_back_all();
+  core_.parts().writes->give_back_all();
+  if (core_.parts().cluster == nullptr) return;
+  core_.parts().cluster->write_link.flush();
 }
 
 void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out) {
@@ -176,6 +179,8 @@ void save_lease(const NodeParts& parts, ManifestFile& out) {
     if (lease.absent.size() == kNodesMax) out.add(std::exchange(lease, {lease.end}));
   }
   out.add(lease);
+  for (const auto& [write, is_delete] : parts.cluster->write_link.holdership().decided())
+    out.add(manifest::Decided{write.id, write.version, is_delete});
 }
 
 void adopt_lease(NodeParts& parts, const Inheritance& inheritance) {
@@ -184,6 +189,8 @@ void adopt_lease(NodeParts& parts, const Inheritance& inheritance) {
       parts.cluster->directory.set_absent(node, true);
     parts.own_lease.set_end(lease.end);
   }
+  for (const manifest::Decided& each : inheritance.reader().all<manifest::Decided>())
+    parts.cluster->write_link.holdership().adopt({each.id, each.version}, each.is_delete);
 }
 
 SavedStore Handover::save_node(ManifestFile& out) {

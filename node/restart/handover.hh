@@ -76,7 +76,7 @@ class Handover {
 void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out);
 // Call it before the first step of the cluster.
 void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance);
-// REQUIRES of these two: the node has a cluster.
+// With the lease go the decided writes. REQUIRES of these two: the node has a cluster.
 void save_lease(const NodeParts& parts, ManifestFile& out);
 void adopt_lease(NodeParts& parts, const Inheritance& inheritance);
 

@@ -203,8 +203,17 @@ struct Addresses {
   static auto fields(auto& m) { return std::tie(m.node, m.directory); }
 };
 
+// A write that the successor must finish. The object of a put is among the staged ones.
+struct Decided {
+  ObjectId id{};
+  Version version = 0;
+  bool is_delete = false;
+
+  static auto fields(auto& m) { return std::tie(m.id, m.version, m.is_delete); }
+};
+
 using Message = std::variant<Settings, Daemon, Session, Request, CallId, Scope, ScopeUse, Buffer,
-                             LossSocket, Connection, Guests, Addresses, Lease>;
+                             LossSocket, Connection, Guests, Addresses, Lease, Decided>;
 
 // The bytes are the magic, kProtocol as u64, and frames: a kind as u32, the length as u32, a
 // checksum as u64, and the body. Each checksum covers all that came before. The first 16 bytes

@@ -46,10 +46,11 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
     use.newest = std::max(use.newest, key.version);
   });
   table_.on_copy(key.scope);
-  // A replace of this node may have been staged at the end, and other holders cannot tell its life.
+  // A put of this node may have been staged at the end, and other holders cannot tell its life.
   bool is_late_put = false;
   if constexpr (requires { object.role; }) {
-    is_late_put = object.role == CopyRole::kPrimary && object.attributes.is_replacing();
+    is_late_put = object.role == CopyRole::kPrimary &&
+                  (object.attributes.is_replacing() || object.attributes->replicas > 1);
   }
   if (table_.has_ended(key.scope, key.version, arrival)) late_.emplace_back(key, is_late_put);
   if (!late_.empty()) timer_.wake();

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/delete/delete_agent.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/write_link.hh"
+#include "node/write/object_deleter.hh"
 
 namespace obj {
 
@@ -43,45 +43,23 @@ void Lifetimes::step(uint64_t now_ns) {
     if (!due) break;
     free(*due);
   }
-  if (now_ns >= remove_at_ns_) remove_late_puts(now_ns);
-  table_.step(now_ns, index_.is_freeing() || !late_puts_.empty() || removals_ > 0);
+  table_.step(now_ns, index_.is_freeing() || removals_ > 0);
   if (alone_) alone_->step(now_ns);
   if (!lists_.empty()) answer_lists(now_ns);
 
   timer_.fire_by(std::min(index_.next_deadline_ns(), table_.next_deadline_ns()));
-  if (!late_puts_.empty() && removals_ < kRemovalsMax) timer_.fire_by(remove_at_ns_);
   if (!lists_.empty()) timer_.fire_by(lists_.front().deadline_ns);
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
   if (due.is_late_put && parts_.cluster != nullptr) {
-    // Another node's put of the id may have the same version.
-    const std::optional<LocalPut> own = parts_.puts.current(due.id);
-    const uint32_t origin = own && own->version == due.version ? own->origin : 0;
-    late_puts_.push_back(directory::Tombstone::of_put(due.id, due.version, origin));
+    removals_++;
+    parts_.writes->remove_put({due.id, due.version});
   }
   parts_.deleter->delete_up_to(directory::Tombstone::of_put(due.id, due.version));
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;
-}
-
-void Lifetimes::remove_late_puts(uint64_t now_ns) {
-  for (; !late_puts_.empty() && removals_ < kRemovalsMax; late_puts_.pop_front()) {
-    const directory::Tombstone put = late_puts_.front();
-    auto done = [this, put](const Result<void>& result, const std::string& /*why*/) {
-      removals_--;
-      timer_.wake();
-      if (result) return;
-      late_puts_.push_back(put);
-      remove_at_ns_ = parts_.store.clock().now_ns() + kRemoveAgainNs;
-    };
-    if (!parts_.cluster->deletes.remove_put(put, now_ns, std::move(done))) {
-      remove_at_ns_ = now_ns + kRemoveAgainNs;
-      return;
-    }
-    removals_++;
-  }
 }
 
 std::string Lifetimes::why_unanswered() const {

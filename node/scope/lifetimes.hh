@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/scope/lifetimes.hh -- frees this node's copies when their scope ends or their TTL is over.
 //
-// It owns the other classes of this folder. No I/O and no clock. See docs/internals/deletes.md.
+// It owns the other classes of this folder. No I/O and no clock. See docs/internals/writes.md.
 #pragma once
 
 #include <algorithm>
@@ -172,12 +172,15 @@ class Lifetimes {
   LifetimeIndex& index() { return index_; }
   const LifetimeCounters& counters() const { return counters_; }
 
+  // Writes::remove_put() has ended.
+  void on_late_put_removed() {
+    removals_--;
+    timer_.wake();
+  }
+
  private:
   // The limit for one step. So many take about a millisecond.
   static constexpr uint32_t kFreesMax = 1024;
-  // Enough to hide the round trips, and few enough to leave the queue of deletes to clients.
-  static constexpr uint32_t kRemovalsMax = 256;
-  static constexpr uint64_t kRemoveAgainNs = 1'000'000'000;
 
   struct PendingList {
     uint64_t number;
@@ -187,7 +190,6 @@ class Lifetimes {
 
   void step(uint64_t now_ns);
   void free(const LifetimeIndex::Due& due);
-  void remove_late_puts(uint64_t now_ns);
   void answer_lists(uint64_t now_ns);
 
   NodeParts& parts_;
@@ -199,10 +201,8 @@ class Lifetimes {
   ScopeLives lives_{table_, uses_, parts_.timers};
   std::optional<ClusterScopeLeader> leader_;
   std::optional<OwnScopeLeader> alone_;
-  std::vector<PendingList> lists_;              // oldest first
-  std::deque<directory::Tombstone> late_puts_;  // to remove from the other nodes
-  uint32_t removals_ = 0;                       // of these, under way
-  uint64_t remove_at_ns_ = 0;
+  std::vector<PendingList> lists_;  // oldest first
+  uint32_t removals_ = 0;           // of puts that other nodes may have too
   LifetimeCounters counters_;
 };
 

@@ -395,7 +395,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"drain", json_of(replication.drainer().status())},
        {"replicas", replicas_json(replication)},
        {"pool", pool_json(replication)},
-       {"tombstones", objects.deletes.tombstones()},
+       {"tombstones", objects.membership.tombstones()},
        {"withheld_objects", objects.membership.review().withheld()},
        {"unconfirmed_dropped", objects.membership.review().dropped()},
        {"pulls", objects.driver.pulls().running_pulls()},

@@ -202,8 +202,7 @@ bool Restorer::has_moved(const Restore& restore) const {
 void Restorer::finish(Number number, const Result<void>& result) {
   const Restore restore = end(number);
   // The pull that wants another node's record asks for it again.
-  if (!result || restore.is_removed ||
-      (restore.is_foreign && store_.floors().refuses(restore.copy.id, restore.copy.version))) {
+  if (!result || restore.is_removed) {
     (void)store_.abort(restore.ref, kSpillSession);
     return admission_.wake();
   }

@@ -60,7 +60,7 @@ Dispatcher::Dispatcher(NodeParts& parts, Readers& readers)
   parts.prefetcher = &prefetcher_;
   parts.deleter = &deleter_;
   parts.tombstones = &deleter_.tombstones();
-  parts.put_service = &puts_;
+  parts.writes = &writes_;
 }
 
 void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
@@ -102,7 +102,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Pin& args) { pin(request, args, caller.access); },
       [&](const op::Restore& args) { gets_.restore(request, args); },
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
-      [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id, caller.access); },
+      [&](const op::Delete& args) { writes_.remove(request, args.id, caller.access); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
       [&](const op::ViewVersion& args) { tell_version(parts_, request, args); },
       [&](const op::Lookup& args) { lookups_.look_up(request, args); },
@@ -129,7 +129,7 @@ void Dispatcher::end_session(SessionId session) {
   prefetcher_.end_session(session);
   gets_.end_session(session);
   lookups_.end_session(session);
-  puts_.end_session(session);
+  writes_.end_session(session);
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
   drain_.end_session(session);
@@ -159,7 +159,7 @@ void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
       (scoped_ && scoped_->cancel(target)) || gate_.cancel(target)) {
     return parts_.answer(target, Outcome::kCancelled);
   }
-  puts_.cancel(target);
+  writes_.cancel(target);
 }
 
 // A pin on another user's object carries the user in its name, so that this user can remove it and

@@ -10,12 +10,12 @@
 
 #include "node/base/node_parts.hh"
 #include "node/base/operation.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/object_deleter.hh"
 #include "node/get/get_service.hh"
 #include "node/get/prefetcher.hh"
 #include "node/lookup/lookup_service.hh"
 #include "node/put/create_service.hh"
-#include "node/put/put_service.hh"
+#include "node/write/writes.hh"
 #include "node/put/scoped_puts.hh"
 #include "node/replicas/drain_service.hh"
 #include "node/wiring/lease_gate.hh"
@@ -52,7 +52,7 @@ class Dispatcher {
   void end_session(SessionId session);
   // The session has created the object under a predecessor, and may seal it.
   void adopt_unsealed(SessionId session, const Placement& placement) {
-    puts_.expect(placement.attributes);
+    writes_.expect(placement.attributes);
     if (placement.attributes->scope != kNoScope) scoped_->adopt_unsealed(session, placement);
   }
   // Checks whether the client may restart the node, and logs the decision.
@@ -90,7 +90,7 @@ class Dispatcher {
   GetService gets_;
   Prefetcher prefetcher_;
   ObjectDeleter deleter_{parts_};
-  PutService puts_{parts_};
+  Writes writes_{parts_};
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{parts_};

@@ -7,7 +7,7 @@
 #include <string>
 #include <variant>
 
-#include "node/put/put_claims.hh"
+#include "node/write/writes.hh"
 
 namespace obj {
 namespace {
@@ -30,7 +30,7 @@ std::optional<Patience> wait_of(const NodeParts& parts, const Request& request) 
     // The client then sends a create, which keeps no staging block while it waits.
     if (std::same_as<Request, op::PutInline>) return Patience{0, Outcome::kNoRoom};
     const uint64_t deadline_ns = std::max(deadline_after_ms(parts.now_ns, request.timeout_ms),
-                                          parts.now_ns + PutClaims::kLeastNs);
+                                          parts.now_ns + Writes::kLeastNs);
     return Patience{request.terms.misses_fast() ? 0 : deadline_ns, Outcome::kUnavailable};
   } else if constexpr (OneOf<Request, op::Get, op::GetNewer, op::Wait, op::Pin, op::Restore>) {
     if constexpr (std::same_as<Request, op::Get>) {

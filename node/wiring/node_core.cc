@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "node/base/location_reporter.hh"
-#include "node/delete/object_deleter.hh"
+#include "node/write/object_deleter.hh"
 
 namespace obj {
 

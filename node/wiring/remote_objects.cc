@@ -24,11 +24,9 @@ directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions o
 RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
-    : ClusterParts{directory_,      listing_, membership_, direct_rules_, deletes_,
-                   links_,          pushes_,  uses_,       reporter_,     put_claims_,
-                   replace_claims_, losses_,  hints_,      hint_fetcher_, awaited_,
-                   driver_,         locator_, replaced_,   held_,         answers_,
-                   replication_},
+    : ClusterParts{directory_, listing_, membership_, direct_rules_, links_,     pushes_, uses_,
+                   reporter_,  losses_,  hints_,      hint_fetcher_, awaited_,   driver_, locator_,
+                   replaced_,  held_,    answers_,    replication_,  write_link_},
       parts_(parts),
       now_ns_(now_ns),
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
@@ -37,11 +35,16 @@ RemoteObjects::RemoteObjects(NodeParts& parts, MessageTransport& to_directory,
                   {.on_welcome =
                        [this] {
                          direct_rules_.on_welcome();
-                         deletes_.on_welcome();
+                         locator_.holders().distrust_all();
                          driver_.unconfirmed().drop_all();
                        },
                    .on_admitted = [this] { replication_.on_admitted(); },
-                   .on_flush = [this] { locator_.holders().subscribe_all(); },
+                   .on_listed =
+                       [this] {
+                         locator_.holders().subscribe_all();
+                         write_link_.holdership().on_listed();
+                         write_link_.flush();
+                       },
                    .on_restarting =
                        [this](directory::NodeId node, bool is_restarting) {
                          FailedPaths& paths = driver_.peers().failed_paths();
@@ -101,7 +104,6 @@ void RemoteObjects::step(uint64_t now_ns) {
 void RemoteObjects::keep_house(uint64_t now_ns) {
   membership_.keep_house();
   direct_rules_.keep_house();
-  hints_.keep_house(now_ns);
   losses_.health().check(replication_.summary().under_replicated, now_ns);
   const Ledger& ledger = parts_.store.ledger();
   directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,

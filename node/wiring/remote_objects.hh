@@ -20,7 +20,7 @@
 #include "node/base/location_reporter.hh"
 #include "node/base/node_parts.hh"
 #include "node/base/peer_wire.hh"
-#include "node/delete/delete_agent.hh"
+#include "node/write/write_link.hh"
 #include "node/get/awaited_puts.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/pull_driver.hh"
@@ -34,8 +34,7 @@
 #include "node/lookup/holder_answers.hh"
 #include "node/lookup/holder_queries.hh"
 #include "node/members/membership.hh"
-#include "node/put/put_claims.hh"
-#include "node/put/replace_claims.hh"
+#include "node/write/writes.hh"
 #include "node/replicas/replication.hh"
 #include "node/serve/direct_rules.hh"
 #include "node/serve/held_copies.hh"
@@ -118,8 +117,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   // their answers.
   void flush() {
     answers_.flush();
-    deletes_.flush();
-    put_claims_.flush();
+    write_link_.flush();
     if (directory_.riders_leave()) replication_.add_state_to_bundle();
     directory_.flush();
     replication_.flush();
@@ -127,11 +125,11 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
   void stop(uint64_t now_ns) {
     driver_.stop(now_ns);
-    replication_.commits().cancel_fetches();
+    write_link_.stager().cancel_fetches();
   }
 
   size_t reads_in_flight() const {
-    return driver_.reads_in_flight() + replication_.commits().reads_in_flight();
+    return driver_.reads_in_flight() + write_link_.stager().reads_in_flight();
   }
   uint64_t pulled_bytes() const { return received_bytes().total(); }
   const ReceivedBytes& received_bytes() const { return driver_.peers().received_bytes(); }
@@ -166,14 +164,11 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   ClusterListing listing_{directory_, parts_.timers};
   Membership membership_;  // before all that look at the records, which it may withhold
   DirectRules direct_rules_{parts_, directory_, membership_};
-  DeleteAgent deletes_{parts_, directory_, membership_};
   HolderLinks links_;
   Pushes pushes_;
   UseNotices uses_;
   RemoteRestores restores_;
   LocationReporter reporter_;
-  PutClaims put_claims_{parts_, directory_};
-  ReplaceClaims replace_claims_{directory_, parts_.store.floors(), parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, parts_.timers, loss_events()};
   Hints hints_{parts_, direct_rules_};
@@ -190,6 +185,7 @@ class RemoteObjects : public ClusterParts, private directory::DirectoryClientOwn
   HeldCopies held_;
   HolderAnswers answers_{parts_, *this};
   Replication replication_;
+  WriteLink write_link_{parts_, *this};
 };
 
 }  // namespace obj

@@ -19,6 +19,8 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_REPLACE
         OBJ_PUT_MISS_FAST
         OBJ_PUT_IF_VERSION
+        OBJ_PUT_NOT_DURABLE
+        OBJ_PUT_KEEP_TTL
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
         OBJ_CLUSTER, OBJ_LIST_WITH_MISSING, OBJ_LIST_PARTIAL

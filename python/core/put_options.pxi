@@ -36,7 +36,7 @@ cdef class PutOptions:
     cdef bytes scope
 
     def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
-                  bint durable=False, bint replace=False, bint miss_fast=False, if_version=None):
+                  durable=None, bint replace=False, bint miss_fast=False, if_version=None):
         self.value = default_put_options
         if keep and cache:
             raise ValueError("keep and cache exclude each other: drop one")
@@ -49,7 +49,7 @@ cdef class PutOptions:
         if miss_fast:
             self.value.flags |= OBJ_PUT_MISS_FAST
         if if_version is not None:
-            self.value.flags |= OBJ_PUT_IF_VERSION
+            self.value.flags |= OBJ_PUT_IF_VERSION | OBJ_PUT_KEEP_TTL
             self.value.if_version = to_version(if_version)
         if ttl is not None:
             if not 0 < ttl <= TTL_SECONDS_MAX:
@@ -62,17 +62,18 @@ cdef class PutOptions:
             self.name = to_stored_name(key)
             self.value.name = self.name
 
-    cdef int set_retention(self, bint cache, replicas, bint durable) except -1:
-        replicas = PyNumber_Index(replicas)
-        if not 1 <= replicas <= OBJ_REPLICAS_MAX:
-            raise ValueError(f"replicas is {replicas}, not from 1 to {OBJ_REPLICAS_MAX}")
-        if cache and replicas > 1:
-            raise ValueError("replicas are kept, which excludes keep=False and cache=True")
+    cdef int set_retention(self, bint cache, replicas, durable) except -1:
+        if replicas is not None:
+            replicas = PyNumber_Index(replicas)
+            if not 1 <= replicas <= OBJ_REPLICAS_MAX:
+                raise ValueError(f"replicas is {replicas}, not from 1 to {OBJ_REPLICAS_MAX}")
+            if cache and replicas > 1:
+                raise ValueError("replicas are kept, which excludes keep=False and cache=True")
+            self.value.replicas = replicas
         if cache and durable:
             raise ValueError("a durable object is kept, which excludes keep=False and cache=True")
-        self.value.replicas = replicas
         if cache:
             self.value.flags |= OBJ_PUT_CACHE
-        if durable:
-            self.value.flags |= OBJ_PUT_DURABLE
+        if durable is not None:
+            self.value.flags |= OBJ_PUT_DURABLE if durable else OBJ_PUT_NOT_DURABLE
         return 0

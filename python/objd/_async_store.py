@@ -173,8 +173,8 @@ class AsyncStore:
 
     async def put(self, key: str | Id, value: object, *, timeout: float | None = 30.0,
                   keep: bool | None = None, cache: bool = False, scope: str | None = None,
-                  ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-                  durable: bool = False, replace: bool = False, visible: bool = False,
+                  ttl: float | None = None, exclusive: bool = False, replicas: int | None = None,
+                  durable: bool | None = None, replace: bool = False, visible: bool = False,
                   miss_fast: bool = False, if_version: int | None = None) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
         batch = _writes.puts([(key, value)], _encoding.encode, timeout, keep, cache, scope, ttl,
@@ -184,8 +184,9 @@ class AsyncStore:
     async def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
                        timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                        scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                       replicas: int = 1, durable: bool = False, replace: bool = False,
-                       visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
+                       replicas: int | None = None, durable: bool | None = None,
+                       replace: bool = False, visible: bool = False,
+                       miss_fast: bool = False) -> _writes.Outcomes:
         """Like Store.put_many()."""
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
                              replicas, durable, replace, miss_fast)
@@ -194,9 +195,9 @@ class AsyncStore:
     async def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
                           timeout: float | None = 30.0, keep: bool | None = None,
                           cache: bool = False, scope: str | None = None, ttl: float | None = None,
-                          exclusive: bool = False, replicas: int = 1,
-                          durable: bool = False, replace: bool = False,
-                          visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
+                          exclusive: bool = False, replicas: int | None = None,
+                          durable: bool | None = None, replace: bool = False, visible: bool = False,
+                          miss_fast: bool = False) -> _writes.Outcomes:
         """Like Store.put_buffers()."""
         batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
                              exclusive, replicas, durable, replace, miss_fast)

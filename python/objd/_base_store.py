@@ -45,8 +45,8 @@ class BaseStore(Client):
 
     def put(self, key: Key, value: object, *, timeout: float | None = 30.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
-            ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-            durable: bool = False, replace: bool = False, visible: bool = False,
+            ttl: float | None = None, exclusive: bool = False, replicas: int | None = None,
+            durable: bool | None = None, replace: bool = False, visible: bool = False,
             miss_fast: bool = False, if_version: int | None = None,
             rebuild: Callable[[], object] | None = None) -> None:
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
@@ -65,6 +65,9 @@ class BaseStore(Client):
         With replace=True it takes the place of the key's object on all nodes, and readers get the
         old value or the new one. `if_version` replaces only that version, and 0 only a key that
         does not exist; otherwise it raises ExistsError, or LostError if the object is lost.
+        The new object inherits `replicas`, `durable` and `scope` unless the call names them, and
+        scope="" means none. With `if_version` it also expires when the old one would, unless the
+        call names a `ttl`.
 
         If the last copy is lost, a thread of this process calls `rebuild()` and puts the result,
         and gets wait for that. The process needs an open store of a running daemon for it.
@@ -94,7 +97,7 @@ class BaseStore(Client):
     def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
                  timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                  scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                 replicas: int = 1, durable: bool = False, replace: bool = False,
+                 replicas: int | None = None, durable: bool | None = None, replace: bool = False,
                  visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Stores the values of a mapping, or of (key, value) pairs, as one batch.
 
@@ -110,7 +113,7 @@ class BaseStore(Client):
     def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
                     timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
                     scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                    replicas: int = 1, durable: bool = False, replace: bool = False,
+                    replicas: int | None = None, durable: bool | None = None, replace: bool = False,
                     visible: bool = False, miss_fast: bool = False) -> _writes.Outcomes:
         """Like put_many(), but each value is a list of contiguous buffers, which are concatenated.
 
@@ -121,11 +124,11 @@ class BaseStore(Client):
                              exclusive, replicas, durable, replace, miss_fast)
         return self._write(batch, return_exceptions)
 
-    def create(self, key: Key, size: int, *, timeout: float | None = 30.0,
-               keep: bool | None = None, cache: bool = False, scope: str | None = None,
-               ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-               durable: bool = False, replace: bool = False, visible: bool = False,
-               miss_fast: bool = False, if_version: int | None = None) -> Draft:
+    def create(self, key: Key, size: int, *, timeout: float | None = 30.0, keep: bool | None = None,
+               cache: bool = False, scope: str | None = None, ttl: float | None = None,
+               exclusive: bool = False, replicas: int | None = None, durable: bool | None = None,
+               replace: bool = False, visible: bool = False, miss_fast: bool = False,
+               if_version: int | None = None) -> Draft:
         """Reserves an object of `size` bytes, and returns a Draft to be filled in place.
 
         The options are those of put(). The seal may raise ExistsError too.

@@ -68,8 +68,8 @@ class Reservation:
 @final
 class PutOptions:
     def __new__(cls, key: str | Id | None, keep: bool | None, cache: bool, scope: str | None,
-                ttl: float | None, exclusive: bool, replicas: int,
-                durable: bool = False, replace: bool = False, miss_fast: bool = False,
+                ttl: float | None, exclusive: bool, replicas: int | None,
+                durable: bool | None = None, replace: bool = False, miss_fast: bool = False,
                 if_version: int | None = None) -> PutOptions: ...
 
 class Client:

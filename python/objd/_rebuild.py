@@ -205,7 +205,7 @@ class _Rebuilder:
         # The put uses a new store, so that the process does not stay a member of the scope.
         writer = type(store)(store.socket)
         with contextlib.closing(writer), contextlib.suppress(ExistsError):
-            if options["replicas"] > 1:
+            if (options["replicas"] or 1) > 1:
                 try:
                     brief: dict[str, Any] = {**options, "timeout": _NODES_SECONDS}
                     return writer.put(recipe.key, value, **brief)

@@ -52,7 +52,7 @@ class Scope:
 
     def put(self, key: str | Id, value: object, *, timeout: float | None = 30.0,
             keep: bool | None = None, cache: bool = False, ttl: float | None = None,
-            exclusive: bool = False, replicas: int = 1, durable: bool = False,
+            exclusive: bool = False, replicas: int | None = None, durable: bool | None = None,
             replace: bool = False, visible: bool = False, miss_fast: bool = False,
             if_version: int | None = None, rebuild: Callable[[], object] | None = None) -> None:
         """Like Store.put(), into this scope."""
@@ -64,8 +64,8 @@ class Scope:
 
     def put_many(self, items: Items, *, return_exceptions: bool = False,
                  timeout: float | None = 30.0, keep: bool | None = None, cache: bool = False,
-                 ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-                 durable: bool = False, replace: bool = False, visible: bool = False,
+                 ttl: float | None = None, exclusive: bool = False, replicas: int | None = None,
+                 durable: bool | None = None, replace: bool = False, visible: bool = False,
                  miss_fast: bool = False) -> Outcomes:
         """Like Store.put_many(), into this scope."""
         self._check_open()
@@ -76,7 +76,7 @@ class Scope:
 
     def create(self, key: str | Id, size: int, *, timeout: float | None = 30.0,
                keep: bool | None = None, cache: bool = False, ttl: float | None = None,
-               exclusive: bool = False, replicas: int = 1, durable: bool = False,
+               exclusive: bool = False, replicas: int | None = None, durable: bool | None = None,
                replace: bool = False, visible: bool = False, miss_fast: bool = False,
                if_version: int | None = None) -> Draft:
         """Like Store.create(), in this scope."""

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// store/shared/hint_table.hh -- where a node expects the objects of other nodes, and which of their
-// versions it no longer accepts. Clients read this layout: see docs/internals/hints.md.
+// store/shared/hint_table.hh -- where a node expects the objects of other nodes. Clients
+// read this layout: see docs/internals/hints.md.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,6 @@
 
 #include "base/containers/seeded_id_hash.hh"
 #include "base/object_id.hh"
-#include "store/shared/floor_line.hh"
 
 namespace obj {
 
@@ -37,7 +36,7 @@ class HintKey {
   uint64_t hash_;
 };
 
-// A view of the table's memory. The default one has no hint and no floor, and takes none.
+// A view of the table's memory. The default one has no hint, and takes none.
 //
 // Threads: the daemon's core writes, and any thread of any client reads.
 class HintTable {
@@ -45,8 +44,7 @@ class HintTable {
   static constexpr uint32_t kEntriesDefault = 1 << 21;
 
   static constexpr uint64_t bytes_for(uint64_t entries) {
-    return sizeof(Header) + floor_lines(entries) * sizeof(FloorLine) +
-           entries / kWays * sizeof(Bucket);
+    return sizeof(Header) + entries / kWays * sizeof(Bucket);
   }
   // REQUIRES: `zeros` has bytes_for(entries), and is aligned to 64 bytes.
   static HintTable create(std::span<std::byte> zeros, uint32_t entries) {
@@ -60,9 +58,7 @@ class HintTable {
     auto* const header = reinterpret_cast<Header*>(memory.data());
     if (memory.size() < sizeof(Header) || memory.size() < bytes_for(header->entries)) return;
     header_ = header;
-    floors_ = {reinterpret_cast<FloorLine*>(header + 1), floor_lines(header->entries)};
-    buckets_ = {reinterpret_cast<Bucket*>(floors_.data() + floors_.size()),
-                header->entries / kWays};
+    buckets_ = {reinterpret_cast<Bucket*>(header + 1), header->entries / kWays};
   }
 
   [[nodiscard]] bool exists() const { return header_ != nullptr; }
@@ -94,41 +90,17 @@ class HintTable {
     return true;
   }
 
-  // Whether a read that has not asked the directory may return this version.
-  [[nodiscard]] bool accepts(HintKey key, Version version) const {
-    if (!exists() || version >= header_->highest_floor) return true;
-    const FloorLine& line = key.line_in(floors_);
-    if (version < line.own(key.tag())) return false;
-    return line.shared <= std::max(version, header_->settled.load());
-  }
-  void raise_floor(HintKey key, Version version) {
-    if (!exists()) return;
-    key.line_in(floors_).raise(key.tag(), version);
-    if (version > header_->highest_floor) header_->highest_floor = version;
-  }
-  // The shared floors up to this version cease to count.
-  void settle(Version version) {
-    if (exists()) header_->settled = version;
-  }
-
  private:
   static constexpr size_t kWays = 8;
 
   struct alignas(64) Header {
-    uint32_t entries;                    // 0
-    std::atomic<Version> highest_floor;  // 8
-    std::atomic<Version> settled;        // 16
+    uint32_t entries;  // 0
   };
   // Each entry has the tag in its lower half and the node in its upper half. The first that is 0
   // ends the bucket.
   using Bucket = std::array<std::atomic<uint64_t>, kWays>;
 
-  static constexpr uint64_t floor_lines(uint64_t entries) {
-    return std::max<uint64_t>(entries / 16, 63);
-  }
-
   Header* header_ = nullptr;
-  std::span<FloorLine> floors_;
   std::span<Bucket> buckets_;
   uint32_t displaced_ = 0;
 };

@@ -6,7 +6,6 @@
 
 #include <memory>
 
-#include "client/direct/process_floors.hh"
 #include "client/direct/transfers.hh"
 #include "tests/store/test_segment.hh"
 
@@ -20,20 +19,6 @@ TEST(HolderHints, guess_while_three_of_the_last_four_ids_were_on_one_node) {
   EXPECT_EQ(hints.guess(), 7U);
   hints.on_read(0);
   EXPECT_EQ(hints.guess(), 0U);
-}
-
-TEST(ProcessFloors, refuse_the_put_before_a_replace_after_any_number_of_older_or_plain_puts) {
-  constexpr Version kStep = 2 * kPendingBit;
-  constexpr Version kReplace = 100'000 * kStep + kPendingBit;
-  const auto floors = std::make_unique<ProcessFloors>();
-  const HintKey key(numbered_id(0));
-  EXPECT_TRUE(floors->take(key, kReplace));
-  for (uint64_t other = 1; other < 100'000; other++) {
-    ASSERT_TRUE(floors->take(HintKey(numbered_id(2 * other)), kReplace - other * kStep));
-    ASSERT_TRUE(floors->take(HintKey(numbered_id(2 * other + 1)), (200'000 + other) * kStep));
-  }
-  EXPECT_FALSE(floors->take(key, kReplace - 1));
-  EXPECT_TRUE(floors->take(key, kReplace));
 }
 
 TEST(Pace, ends_a_read_that_trickles_and_keeps_half_of_a_short_timeout) {

@@ -20,7 +20,7 @@
 #include "base/fields.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/server/directory_server.hh"
-#include "directory/turn_messages.hh"
+#include "directory/write_messages.hh"
 #include "tests/directory/fake_network.hh"
 #include "tests/directory/test_directory.hh"
 
@@ -45,7 +45,7 @@ class FakeNode : public DirectoryClientOwner, public LocationListener, public To
         ids_(ids) {
     endpoint.set_handler(client);
     client.listen(*this);
-    client.listen(Topic::kTurns, *this);
+    client.listen(Topic::kWrites, *this);
   }
 
   static DirectoryClientOptions options(NodeRef self, size_t directories) {
@@ -137,10 +137,10 @@ class FakeNode : public DirectoryClientOwner, public LocationListener, public To
 
   // ---- TopicListener ---------------------------------------------------------------------------
   bool on_topic_message(size_t /*directory*/, std::span<const std::byte> message) override {
-    const auto batch = decode_batch<turns::ToNode>(message);
+    const auto batch = decode_batch<writes::ToNode>(message);
     if (!batch) return false;
-    for (const turns::ToNode& each : *batch) {
-      const PutName& put = std::get<turns::GiveWay>(each).put;
+    for (const writes::ToNode& each : *batch) {
+      const PutName& put = std::get<writes::GiveWay>(each).put;
       const auto own = held.find(put.id);
       if (own != held.end() && own->second.shape.version == put.version) drop(put.id);
     }

@@ -111,7 +111,7 @@ TEST_F(DecisionFile, of_release_0_4_keeps_its_lost_members_and_their_log) {
   directory::Removals removals(decisions, 1);
   removals.on_epoch();
   EXPECT_EQ(removals.owed_count(), 1U);
-  EXPECT_TRUE(removals.is_owed(object_id_from_name("second")));
+  EXPECT_EQ(removals.owed().begin()->second.begin()->first.first, object_id_from_name("second"));
 }
 
 TEST_F(DecisionFile, gives_no_lease_until_its_folder_is_back) {

@@ -176,7 +176,7 @@ inline std::vector<Bytes> sample_messages() {
   const std::vector<uint32_t> numbers{1, 2, 0xffffffff};
   keep(encode_records<uint32_t>(writer, Type::kNodeQuery, 21, numbers));
   keep(encode_node_list(writer, 22, 5));
-  keep(encode_topic(writer, {Topic::kClaims, {}}));
+  keep(encode_topic(writer, {Topic::kLosses, {}}));
 
   keep(encode_registered(writer, {.started = 1ull << 63,
                                   .applied_sequence = 16,

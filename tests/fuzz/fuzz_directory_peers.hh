@@ -11,7 +11,7 @@
 #include "tests/directory/recording_owner.hh"
 #include "tests/directory/scripted_transport.hh"
 #include "tests/directory/test_directory.hh"
-#include "directory/delete_messages.hh"
+#include "directory/write_messages.hh"
 #include "directory/member_messages.hh"
 #include "base/fields.hh"
 
@@ -38,8 +38,8 @@ inline void feed_server(std::span<const std::byte> bytes) {
     server.on_message(1, wire::copy(wire::encode_topic(writer, {topic, batch.bytes()})));
   };
   say(Topic::kMembers, encode_message(membership::ToLeader(membership::Hello{})));
-  say(Topic::kDeletes, encode_message(deletes::ToLeader(
-                           deletes::Request{1, id_of(2), 9, UINT64_MAX, {5, true, true}})));
+  say(Topic::kWrites, encode_message(writes::ToLeader(
+                          writes::Resume{{id_of(2), writes::Claim::Kind::kDelete}, 9})));
   server.step(1);
   for (const PeerId peer : {1u, 2u, 1u}) server.on_message(peer, bytes);
   if (bytes.size() <= kTopicMessageBytesMax) {
@@ -51,11 +51,11 @@ inline void feed_server(std::span<const std::byte> bytes) {
       server.on_message(peer,
                         wire::copy(wire::encode_topic(writer, {static_cast<Topic>(topic), bytes})));
     }
-    for (const Topic topic : {Topic::kDeletes, Topic::kMembers, Topic::kTurns}) {
+    for (const Topic topic : {Topic::kWrites, Topic::kMembers}) {
       server.on_message(1, wire::copy(wire::encode_topic(writer, {topic, bytes})));
     }
     server.step(2);
-    static_cast<void>(decode_batch<deletes::ToNode>(bytes));
+    static_cast<void>(decode_batch<writes::ToNode>(bytes));
     static_cast<void>(decode_batch<membership::ToNode>(bytes));
   }
   server.on_peer_down(2, {ErrorCode::kDisconnected, 0, "fuzzer"});

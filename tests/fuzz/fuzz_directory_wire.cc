@@ -8,9 +8,8 @@
 #include "base/log.hh"
 #include "directory/scope_message.hh"
 #include "base/fields.hh"
-#include "directory/commit_messages.hh"
+#include "directory/write_messages.hh"
 #include "directory/replication_messages.hh"
-#include "directory/turn_messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
 
@@ -26,8 +25,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   obj::directory::decode_merged_scope(bytes);
   obj::decode_batch<obj::replication::ToDirectory>(bytes);
   obj::decode_batch<obj::replication::ToNode>(bytes);
-  obj::decode_batch<obj::directory::commits::ToNode>(bytes);
-  obj::decode_batch<obj::directory::turns::ToNode>(bytes);
+  obj::decode_batch<obj::directory::writes::ToNode>(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

@@ -17,14 +17,12 @@
 #include <vector>
 
 #include "base/fields.hh"
-#include "directory/commit_messages.hh"
-#include "directory/delete_runs.hh"
+#include "directory/write_messages.hh"
 #include "directory/listed.hh"
 #include "directory/member_messages.hh"
 #include "directory/replication_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic.hh"
-#include "directory/turn_messages.hh"
 #include "directory/wire/bundle.hh"
 #include "directory/wire/loss_message.hh"
 #include "fabric/direct/wire.hh"
@@ -75,92 +73,52 @@ directory::PutSource sample_source() {
       {{6, 7}, {.offset = 8, .generation = 9, .slot = 10, .state = directory::CopyState::kSealed}}};
 }
 
-TEST(GoldenMessages, deletes) {
-  namespace deletes = directory::deletes;
-  const deletes::Request request{1, kId, 4, 9, {3, true, false, kLimitedUser, 6}, true};
-  Goldens<deletes::ToLeader> to_leader;
-  to_leader.expect(
-      request,
-      "0040000100000000000000a1a2000000000000000000000000000004000000000000000900000000"
-      "0000001500030000000000000001000500e9030000010600000001");
-  to_leader.expect(deletes::Applied{2, true}, "0105000200000001");
-  to_leader.expect(
-      deletes::ReplaceEnded{request, {{kId, 5}}, true},
-      "025f0040000100000000000000a1a200000000000000000000000000000400000000000000090000"
-      "00000000001500030000000000000001000500e90300000106000000011a001800a1a20000000000"
-      "000000000000000000050000000000000001");
-  to_leader.expect(
-      deletes::RequestRun{request, {kId}, {7}, {8}},
-      "03640040000100000000000000a1a200000000000000000000000000000400000000000000090000"
-      "00000000001500030000000000000001000500e90300000106000000010100a1a200000000000000"
-      "0000000000000001000700000000000000010008000000");
-  EXPECT_EQ(to_leader.missing(), 0U);
-
-  Goldens<deletes::ToNode> to_node;
-  to_node.expect(directory::FreeOrder{{kId, 2, 1, 0, 8, true}, 3, 4, {5, 6, 7}},
-                 "004b002d00a1a2000000000000000000000000000002000000000000000100000000000000000000"
-                 "0000000000080000000103000000040000000500000000000000060000000000000007000000");
-  to_node.expect(deletes::Answer{1, deletes::Answer::Outcome::kOvertaken, 2, 3},
-                 "011500010000000000000005020000000000000003000000");
-  to_node.expect(deletes::ReplaceResult{{kId, 5}},
-                 "021a001800a1a200000000000000000000000000000500000000000000");
-  to_node.expect(deletes::OrderRun{{kId}, {7}, {8}},
-                 "0322000100a1a2000000000000000000000000000001000700000000000000010008000000");
-  to_node.expect(deletes::DoneRun{{1}, 2}, "041200010001000000000000000200000000000000");
-  EXPECT_EQ(to_node.missing(), 0U);
+TEST(GoldenMessages, writes_to_the_leader) {
+  namespace writes = directory::writes;
+  const writes::Claim claim{
+      kId, writes::Claim::Kind::kReplace, 1, 2, wire::sample_attributes(2), kLimitedUser, 3, 4, 5};
+  Goldens<writes::ToLeader> all;
+  all.expect(writes::Claims{{claim}}, "");
+  all.expect(writes::Resume{{.id = kId}, 6}, "");
+  all.expect(writes::Begin{kId, sample_source()}, "");
+  all.expect(writes::Staged{{kId, 5}, 2, replication::Reply::kFailed, "x"}, "");
+  all.expect(writes::Replies{writes::Reply::kLacking, {{kId, 5}}}, "");
+  all.expect(writes::Ends{writes::End::kDeclined, {kId}}, "");
+  all.expect(writes::Applied{2, true}, "");
+  all.expect(writes::Unsynced{}, "");
+  EXPECT_EQ(all.missing(), 0U);
 }
 
-// The messages as they would travel singly.
-template <class Variant>
-std::string unpacked(std::vector<ByteWriter> parts) {
-  ByteWriter singly;
-  const auto write = [&](const auto& one) {
-    write_message(singly, Variant(one));
-    return true;
-  };
-  for (const ByteWriter& part : parts) {
-    for (const Variant& each : decode_batch<Variant>(part.bytes()).value_or(std::vector<Variant>()))
-      std::visit([&](const auto& message) { directory::deletes::unpack(message, write); }, each);
+TEST(GoldenMessages, writes_from_the_leader) {
+  namespace writes = directory::writes;
+  Goldens<writes::ToNode> all;
+  all.expect(
+      writes::Verdict{kId, writes::Verdict::Kind::kInherit, 2, 3, 4, 5, wire::sample_attributes(2)},
+      "");
+  all.expect(writes::Answers{{{kId, writes::Verdict::Kind::kNotStored}}}, "");
+  all.expect(writes::Stage{kId, sample_source(), 4}, "");
+  all.expect(writes::Steps{writes::Step::kDrop, {{kId, 5}}}, "");
+  all.expect(writes::Coming{kId, 2}, "");
+  all.expect(writes::GiveWay{{kId, 5}}, "");
+  all.expect(writes::Orders{writes::Order::kSync, {{kId, 5}}}, "");
+  all.expect(directory::FreeOrder{{kId, 3, 2, 3, 4, true}, 5, 6, {7, 8, 9}}, "");
+  EXPECT_EQ(all.missing(), 0U);
+}
+
+TEST(GoldenMessages, runs_keep_the_order_of_their_items) {
+  namespace writes = directory::writes;
+  writes::Mail<writes::ToLeader> mail;
+  for (size_t count = 0; count <= writes::kListMax; count++) mail.add(writes::End::kEnded, kId);
+  mail.add(writes::End::kDeclined, kId);
+  mail.add(writes::Unsynced{});
+  mail.add(writes::End::kDeclined, kId);
+  const std::vector batch = decode_batch<writes::ToLeader>(mail.take().at(0).bytes()).value();
+  std::vector<size_t> sizes;
+  for (const writes::ToLeader& each : batch) {
+    const auto* const run = std::get_if<writes::Ends>(&each);
+    sizes.push_back(run != nullptr ? run->items.size() : 0);
   }
-  return to_hex(singly.bytes());
-}
-
-TEST(GoldenMessages, runs_of_deletes_stand_for_their_messages_in_their_order) {
-  namespace deletes = directory::deletes;
-  const auto fill = [](auto& requests, auto& orders) {
-    for (uint32_t at = 1; at < 5000; at++) {
-      const auto is_odd = [at](uint32_t every) { return at > 2500 && at % every == 0; };
-      ObjectId id = kId;
-      std::memcpy(static_cast<void*>(&id), &at, sizeof at);
-      const bool has_own = at > 4000;
-      deletes::Request request{at + is_odd(7), id, 10 + at + is_odd(11), is_odd(13) ? 8U : 9U};
-      if (has_own) request.own = {at, !is_odd(17), is_odd(19), {}, at + 1};
-      if (has_own && is_odd(23)) request.called = 0;
-      if (is_odd(29)) request.own.deleter = kLimitedUser;
-      request.is_repeat = is_odd(31);
-      requests.add(request);
-      if (is_odd(37)) requests.add(deletes::Applied{2, true});
-      directory::FreeOrder order{directory::Tombstone::of_put(id, at, at + 1)};
-      if (is_odd(7)) order.tombstone.from = 0;
-      order.tombstone.is_staged = is_odd(11);
-      order.writer = is_odd(13) ? 5 : directory::kNoNode;
-      orders.add(order);
-      if (is_odd(17)) orders.add(deletes::Answer{at, deletes::Answer::Outcome::kDone, 4});
-      if (is_odd(19)) orders.add(deletes::Answer{at, deletes::Answer::Outcome::kExpired, 4});
-    }
-  };
-  deletes::RunBatch<deletes::ToLeader> request_runs;
-  deletes::RunBatch<deletes::ToNode> order_runs;
-  directory::TopicBatch<deletes::ToLeader> requests;
-  directory::TopicBatch<deletes::ToNode> orders;
-  fill(request_runs, order_runs);
-  fill(requests, orders);
-  EXPECT_TRUE(unpacked<deletes::ToLeader>(request_runs.take()) ==
-              unpacked<deletes::ToLeader>(requests.take()));
-  EXPECT_TRUE(unpacked<deletes::ToNode>(order_runs.take()) ==
-              unpacked<deletes::ToNode>(orders.take()));
-  EXPECT_FALSE(decode_batch<deletes::ToNode>(
-      encode_message(deletes::ToNode(deletes::OrderRun{{kId}, {}, {}})).bytes()));
+  EXPECT_EQ(sizes, (std::vector<size_t>{writes::kListMax, 1, 1, 0, 1}));
 }
 
 TEST(GoldenMessages, members_to_the_leader) {
@@ -170,8 +128,6 @@ TEST(GoldenMessages, members_to_the_leader) {
              "002e0002000000000000000100180003000000000000000400000000000000050000000000000001"
              "010600000000000000");
   all.expect(members::Ready{true, true}, "0102000101");
-  all.expect(members::Flushed{1}, "0208000100000000000000");
-  all.expect(members::FlushWanted{}, "030000");
   all.expect(members::Goodbye{true, true}, "0402000101");
   all.expect(members::Forget{1, 2}, "050c00010000000000000002000000");
   all.expect(members::Confirm{1, {{kId, 2}}, true},
@@ -191,7 +147,6 @@ TEST(GoldenMessages, members_from_the_leader) {
   all.expect(members::Absence{2, true}, "0105000200000001");
   all.expect(members::Proceed{directory::Doubt::kAll}, "02010002");
   all.expect(members::Admitted{}, "030000");
-  all.expect(members::Flush{1}, "0408000100000000000000");
   all.expect(members::Left{}, "050000");
   all.expect(members::Forgotten{1, members::Forgotten::Outcome::kNotStored},
              "060900010000000000000003");
@@ -237,8 +192,7 @@ TEST(GoldenMessages, replicas_to_the_directory) {
 }
 
 TEST(GoldenMessages, replicas_from_the_directory) {
-  const replication::Order order{kId, 9,      2, replication::Action::kCancel,
-                                 3,   kTerms, 6, sample_source()};
+  const replication::Order order{kId, 9, 2, replication::Action::kCancel, 3, kTerms, 6};
   replication::Order urgent = order;
   urgent.is_urgent = true;
   Goldens<replication::ToNode> all;
@@ -266,39 +220,6 @@ TEST(GoldenMessages, replicas_from_the_directory) {
              "063900a1a20000000000000000000000000000090000002200010000000000000002000000000000"
              "0010000400000000000000050000000000000001");
   EXPECT_EQ(all.missing(), 0U);
-}
-
-TEST(GoldenMessages, commits) {
-  namespace commits = directory::commits;
-  const directory::PutName put{kId, 5};
-  Goldens<commits::ToLeader> to_leader;
-  to_leader.expect(commits::Join{}, "000000");
-  to_leader.expect(
-      commits::Begin{kId, sample_source()},
-      "014d00a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
-      "00000000000000060000000700000000000000080000000000000009000000000000000a00000001");
-  to_leader.expect(
-      commits::Staged{put, 1, replication::Reply::kOtherPut, "why"},
-      "0228001800a1a2000000000000000000000000000005000000000000000100000000000000050300776879");
-  to_leader.expect(commits::Commit{put},
-                   "031a001800a1a200000000000000000000000000000500000000000000");
-  to_leader.expect(commits::Abort{put},
-                   "041a001800a1a200000000000000000000000000000500000000000000");
-  to_leader.expect(commits::Published{put, true, false},
-                   "051c001800a1a2000000000000000000000000000005000000000000000100");
-  EXPECT_EQ(to_leader.missing(), 0U);
-
-  Goldens<commits::ToNode> to_node;
-  to_node.expect(commits::Stage{kId, sample_source(), 2},
-                 "005500a1a200000000000000000000000000003b0001000000000000000200000003000000050000"
-                 "00000000000000060000000700000000000000080000000000000009000000000000000a00000001"
-                 "0200000000000000");
-  to_node.expect(commits::Refused{put, commits::Refused::Why::kNotStored},
-                 "011b001800a1a20000000000000000000000000000050000000000000002");
-  to_node.expect(commits::Publish{put, true},
-                 "021b001800a1a20000000000000000000000000000050000000000000001");
-  to_node.expect(commits::Settled{}, "030000");
-  EXPECT_EQ(to_node.missing(), 0U);
 }
 
 TEST(GoldenMessages, scopes) {
@@ -355,32 +276,7 @@ TEST(GoldenMessages, losses_and_progress) {
   EXPECT_EQ(progress.missing(), 0U);
 }
 
-TEST(GoldenMessages, turns) {
-  namespace turns = directory::turns;
-  Goldens<turns::ToLeader> to_leader;
-  to_leader.expect(
-      turns::Claims{{{kId, 1, 2, wire::sample_attributes(2), kLimitedUser, true}}},
-      "00400001003c00a1a200000000000000000000000000000100000000000000020000001600000001"
-      "00020000000000000000000000000000006e6e0500e90300000101");
-  to_leader.expect(turns::Ended{{kId}}, "0112000100a1a20000000000000000000000000000");
-  to_leader.expect(turns::Stands{{kId, 5}},
-                   "021a001800a1a200000000000000000000000000000500000000000000");
-  EXPECT_EQ(to_leader.missing(), 0U);
-
-  Goldens<turns::ToNode> to_node;
-  to_node.expect(turns::Grants{{{1, turns::Verdict::Kind::kAwaiting, 2, 3, 4}}},
-                 "0017000100130001000602000000030000000000000004000000");
-  to_node.expect(turns::Coming{kId, 2}, "011400a1a2000000000000000000000000000002000000");
-  to_node.expect(turns::GiveWay{{kId, 5}},
-                 "021a001800a1a200000000000000000000000000000500000000000000");
-  EXPECT_EQ(to_node.missing(), 0U);
-}
-
-TEST(GoldenMessages, claims_and_names) {
-  using wire::ClaimMessage;
-  expect_record(ClaimMessage{ClaimMessage::Kind::kLost, kId, 2, 3, 4, kLimitedUser, 6, true, {7}},
-                "380006a1a20000000000000000000000000000020000000000000003000000010400000000000000"
-                "0500e9030000010600000001010007000000");
+TEST(GoldenMessages, names) {
   const ListCursor cursor{ListPart::kEnd, 3, 4, "after"};
   const ListQuery query{.prefix = "a",
                         .from = cursor,

@@ -84,7 +84,7 @@ class IdleCluster {
     parts_.prefetcher = node.prefetcher;
     parts_.deleter = node.deleter;
     parts_.tombstones = node.tombstones;
-    parts_.put_service = node.put_service;
+    parts_.writes = node.writes;
     parts_.lifetimes = &lifetimes_;
     return parts_;
   }

@@ -63,6 +63,14 @@ class Exceptions {
     });
   }
 
+  // No directory has watched the loss: the reader's node has changed leaders since the put.
+  bool is_unwatched_loss(const Call& put, const Call& read) const {
+    return are_holders_lost(put, read.begin, read.end) &&
+           any_absence(read.node, [&](const Absence& each) {
+             return put.begin < each.end && each.end <= read.end;
+           });
+  }
+
   // ---- requests
 
   const Calls& puts_of(uint32_t name) const { return calls_in(puts_, name); }

@@ -86,6 +86,7 @@ struct Call {
   bool is_conditional = false;
   bool misses_fast = false;
   bool is_inline = false;
+  bool inherits = false;      // its request names neither replicas nor durability
   bool is_published = false;  // a node has served it as its primary copy
   uint64_t if_version = 0;
   std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0
@@ -210,6 +211,7 @@ inline std::string options_text(const Call& call) {
   if (call.is_hit) text += ", from the table";
   if (call.after) text += ", newer than " + std::to_string(*call.after);
   if (call.is_follower) text += ", of a follower";
+  if (call.inherits) text += ", inheriting";
   if (call.based_on) text += ", built on #" + std::to_string(*call.based_on);
   if (call.must_find) text += ", after the recovery";
   if (call.attributes.replicas > 1)

@@ -67,8 +67,7 @@ class Promises : private Exceptions {
     WriteOrder order(*this);
     const Call* const misfit = order.first_misfit(calls);
     if (misfit == nullptr) return;
-    report(misfit->is_read() ? "all nodes agree on the last write" : "writes are linearizable",
-           *misfit,
+    report("calls are linearizable", *misfit,
            "(" + answer_text(*misfit) + options_text(*misfit) + ") fits no order; the value was " +
                order.values_text());
   }
@@ -193,7 +192,6 @@ class Promises : private Exceptions {
       if (!removes(*removal, put) || read.begin < removal->end) continue;
       // The end of a scope waits until the objects are freed, and not for the reports of that.
       if (removal->kind == Call::Kind::kEndScope && read.kind == Call::Kind::kLookup) continue;
-      if (read.kind == Call::Kind::kLookup && awaits_report(put, *removal, read)) continue;
       if (exception_5(put, *removal, read)) {
         continue;
       }
@@ -203,29 +201,11 @@ class Promises : private Exceptions {
     }
   }
 
-  // A holder that is joining lists the put, and reports its removal only behind that list.
-  bool awaits_report(const Call& put, const Call& removal, const Call& lookup) const {
-    return std::ranges::any_of(nodes_in(put.holders_at(removal.begin).nodes), [&](uint32_t node) {
-      return any_absence(node, [&](const Absence& each) {
-        return each.begin < removal.end && each.end < lookup.end + 100 * kMs &&
-               lookup.begin < each.end + 100 * kMs;
-      });
-    });
-  }
-
-  // Other puts than replaces can be read while they wait for their copies, and until the cluster
-  // has removed those.
   void check_not_failed(const Call& read, const Call& put) {
     if (!put.has_failed_cleanly()) return;
-    if (put.attributes.is_replacing) {
-      // Exception 5: the directory has lost the removal that a holder of its record owed.
-      if (put.attributes.is_durable && is_wiped(put.begin, read.end)) return;
-      return report("a failed replace is never seen", read, answer_text(read),
-                    std::max(read.end, put.end));
-    }
-    if (read.must_find && !is_wiped(put.begin, read.begin)) {  // exception 5
-      report("a failed put leaves nothing", read, answer_text(read));
-    }
+    // Exception 5: the directory has lost the removal that a holder of its record owed.
+    if (put.attributes.is_durable && is_wiped(put.begin, read.end)) return;
+    report("a failed put is never seen", read, answer_text(read), std::max(read.end, put.end));
   }
 
   // After a recovery, nobody reads a put whose name was granted again.

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/inherited_attributes.hh"
 #include "client/calls/range_batch.hh"
 #include "tests/sim/history.hh"
 #include "tests/sim/whole_cluster.hh"
@@ -44,11 +45,18 @@ class RecordedCalls {
     const std::string scope = call.job ? history_.jobs.at(*call.job).scope : "";
     if (call.job) call.attributes.scope = scope_id_of(scope);
     const SessionId session = call.job ? session_of(*call.job) : 1;
-    const session::PutTerms terms{call.if_version,
-                                  (call.is_conditional ? session::PutTerms::kIfVersion : 0) |
-                                      (call.misses_fast ? session::PutTerms::kMissFast : 0)};
-    const op::Create create{
-        whole_id(call.name), kBytes, 0, timeout_ms, AttributesRef(call.attributes), scope, terms};
+    session::PutTerms terms{call.if_version,
+                            (call.is_conditional ? session::PutTerms::kIfVersion : 0) |
+                                (call.misses_fast ? session::PutTerms::kMissFast : 0)};
+    Attributes named = call.attributes;
+    if (call.inherits) {
+      named.replicas = 1;
+      named.is_durable = false;
+      terms.flags |= uint64_t{kInheritReplicas | kInheritDurability}
+                     << session::PutTerms::kInheritsShift;
+    }
+    const op::Create create{whole_id(call.name),  kBytes, 0,    timeout_ms,
+                            AttributesRef(named), scope,  terms};
     Open open{.request = create, .session = session, .create = create, .fill_steps = fill_steps};
     if (call.is_inline) {
       call.number = static_cast<uint32_t>(history_.calls.size());
@@ -138,7 +146,7 @@ class RecordedCalls {
     SharedLanes& lanes = cluster_.node(node).range_lanes;
     if (!lanes) lanes = std::make_shared<session::RangeLane[]>(1);
     auto range = std::make_unique<Range>(name, deadline_after_ms(cluster_.now_ns(), timeout_ms));
-    range->batch.advise(ticket, 0);
+    range->batch.advise(ticket);
     range->batch.fill(lanes[0], range->pieces);
     begin({.kind = Call::Kind::kRange, .node = node, .name = name, .ticket = ticket},
           {.request = op::ReadRanges{0, 1, timeout_ms, 0, misses_fast}, .range = std::move(range)});

@@ -618,7 +618,7 @@ class RecordedCluster {
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
       if (!is_recorded(each.attributes)) continue;
-      visit(node.bytes(each), put.version, each.attributes.is_replacing());
+      visit(node.bytes(each), put.version, true);
     }
     for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
       const auto sight = node.store.look_at_slot(slot);
@@ -647,9 +647,6 @@ class RecordedCluster {
         Holders& holders = holders_of(record.payload, record.copy.version);
         holders.nodes |= node;
         holders.stored |= node;
-        // Only a replace is stored before its seal, and no look may have met the put in memory.
-        history.calls.at(RecordedCalls::put_of(record.payload)).is_published |=
-            !record.copy.attributes.is_replacing();
       }
       if (!cluster.has(each.first)) continue;
       visit_memory(cluster.node(each.first),

@@ -381,6 +381,7 @@ TEST_F(WholeBroadcast, nobody_waits_for_a_node_that_waits_for_memory) {
   put();
   WholeNode& full = cluster_.node(2);
   full.ask(op::Create{whole_id(2), kBytes, 0, kPatienceMs}, /*session=*/2);
+  cluster_.run_ms(20);  // the create claims its name before it takes memory
   get(2);
   cluster_.run_ms(20);
   const auto waiting = gets_.extract(2);

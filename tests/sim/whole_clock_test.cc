@@ -246,7 +246,7 @@ TEST_F(ClockTest, a_directory_that_starts_with_a_fast_clock_ends_no_shared_recor
 
 // ---- origins ------------------------------------------------------------------------------------
 
-TEST_F(ClockTest, a_replace_takes_another_origin_only_if_it_would_repeat_one) {
+TEST_F(ClockTest, a_replace_takes_another_origin_only_if_it_would_repeat_that_of_its_nodes_copy) {
   cluster.start_node(3);
   ASSERT_TRUE(cluster.settle());
   // The holder of the put with that origin; 0: there is none.
@@ -257,7 +257,7 @@ TEST_F(ClockTest, a_replace_takes_another_origin_only_if_it_would_repeat_one) {
         put_origin(2, cluster.node(2).self().incarnation, ref.slot, ref.generation);
     if (holder != 0) put_with_origin_of(holder, id, ref);
     ASSERT_EQ(call(2, op::Seal{ref, kTimeoutMs}).outcome, Outcome::kOk);
-    EXPECT_EQ(cluster.node(2).parts().held_origin(whole_id(id)) == own, holder == 0);
+    EXPECT_EQ(cluster.node(2).parts().held_origin(whole_id(id)) == own, holder != 2);
     EXPECT_EQ(call(3, op::Get{whole_id(id), kTimeoutMs, holder}).data_bytes, kBytes) << holder;
   }
 }

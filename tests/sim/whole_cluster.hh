@@ -132,9 +132,6 @@ class WholeCluster {
   const directory::KeptFolders& kept_folders(size_t index) const {
     return directories_[index].server->members().folders();
   }
-  bool is_flushed(uint64_t round) const {
-    return directories_[0].server->members().is_flushed(round);
-  }
 
   // The test may have changed a node or its fakes, so by default that counts as an event.
   void step(bool is_event = true) {

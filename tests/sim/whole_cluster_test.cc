@@ -382,15 +382,18 @@ TEST_F(WholeClusterTest, what_is_put_right_after_a_delete_stays) {
   EXPECT_TRUE(is_content(3, tag, 7, 1));
 }
 
-TEST_F(WholeClusterTest, a_delete_without_a_directory_says_that_copies_may_remain) {
+TEST_F(WholeClusterTest, a_delete_without_a_directory_fails_and_removes_nothing) {
   start(2);
   put(1, 7, 500);
   cluster_.kill_directory();
   cluster_.run_ms(100);
   const uint32_t tag = cluster_.node(1).ask(op::Delete{whole_id(7)});
   EXPECT_EQ(outcome(1, tag), Outcome::kUnavailable);
-  EXPECT_NE(detail(1, tag).find("directory"), std::string::npos);
-  EXPECT_FALSE(holds(1, 7));
+  EXPECT_TRUE(detail(1, tag).contains("directory") && detail(1, tag).contains("removed nothing"))
+      << detail(1, tag);
+  EXPECT_NE(cluster_.node(1).answer(tag)->completion.effect, session::Effect::kUnknown);
+  cluster_.start_directory();
+  get_and_check(2, 7);
 }
 
 TEST_F(WholeClusterTest, a_prefetched_object_is_here_without_a_get) {
@@ -736,15 +739,16 @@ TEST_F(WholeClusterTest, what_a_call_has_pinned_can_be_deleted_and_put_again) {
   const uint32_t second = get(2, 8);
   ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).store.held().objects == 1; }));
   ASSERT_TRUE(cluster_.settle());
-  const uint32_t deleted = cluster_.node(1).ask(op::Delete{whole_id(7)});  // waits for node 3
-  ASSERT_TRUE(cluster_.run_until([&] { return !holds(2, 7); }));
+  ASSERT_EQ(outcome(1, cluster_.node(1).ask(op::Delete{whole_id(7)})), Outcome::kOk);
+  ASSERT_FALSE(cluster_.node(2).holds(whole_id(7)));
+  // The call has begun to read it again.
+  ASSERT_TRUE(cluster_.run_until([&] { return !holds(2, 7); }, 100));
   cluster_.node(2).store.reaper().reap();
   EXPECT_EQ(cluster_.node(2).store.ledger().withdrawn.objects, 0u);
 
   ASSERT_TRUE(cluster_.node(1).put(whole_id(7), whole_content(7, 20'000, 1)));
   ASSERT_TRUE(cluster_.run_until([&] { return holds(2, 7); }));
   cluster_.node(3).freeze(false);
-  EXPECT_EQ(outcome(1, deleted), Outcome::kOk);
   EXPECT_EQ(outcome(2, second), Outcome::kOk);
   EXPECT_TRUE(is_content(2, first, 7, 1));
 }
@@ -814,7 +818,6 @@ TEST_F(WholeClusterTest, what_is_put_anew_in_place_of_a_partial_copy_is_found_by
   EXPECT_TRUE(is_content(3, tag, 7, 1));
 }
 
-// The directory is away, so that the delete reaches nobody else and the pull comes to its end.
 TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_is_pulled) {
   constexpr size_t kBytes = 40'000;
   WholeNodeOptions options;
@@ -822,7 +825,7 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
   start(2, options);
   put(1, 7, kBytes);
   WholeNode& node = cluster_.node(2);
-  get(2, 7);
+  const uint32_t tag = get(2, 7);
   ASSERT_TRUE(cluster_.run_until([&] {
     const auto sight = node.store.look_up(whole_id(7));
     return sight && sight->ready_bytes > 0;
@@ -831,8 +834,12 @@ TEST_F(WholeClusterTest, what_is_sent_keeps_its_memory_though_deleted_while_it_i
   ReadSource& source = node.objects.held;
   const auto held = source.hold({{}, whole_id(7), ref.slot, ref.generation});
   ASSERT_TRUE(held.has_value());
-  cluster_.kill_directory();
-  node.ask(op::Delete{whole_id(7)});
+  cluster_.node(1).freeze_reads(true);
+  ASSERT_EQ(outcome(2, node.ask(op::Delete{whole_id(7)})), Outcome::kOk);
+  cluster_.node(1).freeze_reads(false);
+  node.ask(op::Cancel{tag});
+  ASSERT_EQ(outcome(2, tag), Outcome::kCancelled);
+  cluster_.run_ms(100);  // the reads in flight end
   ASSERT_TRUE(
       cluster_.run_until([&] { return node.objects.driver.pulls().wanted_objects() == 0; }));
 

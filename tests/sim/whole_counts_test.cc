@@ -13,8 +13,9 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "directory/replication_messages.hh"
 #include "directory/wire/messages.hh"
+#include "directory/write_messages.hh"
+#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_counts_test {
@@ -22,6 +23,14 @@ namespace {
 
 using directory::DecisionTable;
 using session::Outcome;
+
+// A node tells of its room and renews its lease, whatever it does.
+bool is_periodic(const directory::wire::Message& message) {
+  using enum directory::Topic;
+  const auto* const topic = std::get_if<directory::wire::TopicMessage>(&message);
+  return topic != nullptr ? topic->topic == kReplicas || topic->topic == kMembers
+                          : std::holds_alternative<directory::wire::Heartbeat>(message);
+}
 
 class DeleteCosts : public ::testing::Test {
  protected:
@@ -62,7 +71,7 @@ class DeleteCosts : public ::testing::Test {
   WholeCluster cluster;
 };
 
-TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_twelve_messages_among_a_thousand_nodes) {
+TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_eleven_messages_among_a_thousand_nodes) {
   start(1'000);
   // The first delete after nodes have joined may have to tell them all the time. The store notes
   // it, and the second one tells them the mark of that commit.
@@ -73,10 +82,7 @@ TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_twelve_messages_among_
 
   std::vector<std::string> senders;
   cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
-    const auto message = directory::wire::decode(bytes);
-    if (!message || !std::holds_alternative<directory::wire::Heartbeat>(*message)) {
-      senders.push_back(from);
-    }
+    if (!std::ranges::all_of(messages_in(bytes), is_periodic)) senders.push_back(from);
   };
   const Outcome outcome = ask(kDeleter, op::Delete{whole_id(2)});
   EXPECT_FALSE(cluster.node(kHolder).holds(whole_id(2)));
@@ -84,8 +90,8 @@ TEST_F(DeleteCosts, a_known_object_with_two_holders_takes_twelve_messages_among_
   cluster.run_ms(300);  // for what follows the answer
   cluster.network.on_send = nullptr;
   EXPECT_EQ(outcome, Outcome::kOk);
-  EXPECT_GE(senders.size(), 6U) << "a request, two orders, and their answers";
-  EXPECT_LE(senders.size(), 12U) << ::testing::PrintToString(senders);
+  EXPECT_GE(senders.size(), 8U) << "a claim, its decision, two revokes, and their answers";
+  EXPECT_LE(senders.size(), 11U) << ::testing::PrintToString(senders);
   RecordProperty("messages", static_cast<int>(senders.size()));
 }
 
@@ -158,13 +164,7 @@ TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_three_messages_and_
   const uint64_t stored = cluster.decisions(0).changes_stored();
   std::vector<std::string> senders;
   cluster.network.on_send = [&](const std::string& from, std::span<const std::byte> bytes) {
-    const auto message = directory::wire::decode(bytes);
-    if (message && std::holds_alternative<directory::wire::Heartbeat>(*message)) return;
-    const auto* const topic =
-        message ? std::get_if<directory::wire::TopicMessage>(&*message) : nullptr;
-    // A node tells of its room and renews its lease, whatever it does.
-    using enum directory::Topic;
-    if (topic != nullptr && (topic->topic == kReplicas || topic->topic == kMembers)) return;
+    if (std::ranges::all_of(messages_in(bytes), is_periodic)) return;
     if (from.ends_with("/directory")) senders.push_back(from);
   };
   await(start_put(1, true));
@@ -178,18 +178,15 @@ TEST_F(PutCosts, a_replace_with_one_copy_sends_the_directory_three_messages_and_
   EXPECT_EQ(cluster.decisions(0).changes_stored(), stored);
 }
 
-TEST_F(PutCosts, replaces_with_replicas_leave_no_record_in_the_decision_store) {
+TEST_F(PutCosts, replaces_with_replicas_store_nothing_unless_they_are_durable) {
   start(3);
+  await(start_put(3, true));  // a store notes its first removal
   const uint64_t stored = cluster.decisions(0).changes_stored();
   for (int round = 0; round < 5; round++) await(start_put(3, true));
-  EXPECT_GE(cluster.decisions(0).changes_stored(), stored + 5);
-  EXPECT_EQ(cluster.decisions(0).entries(DecisionTable::kCommits), 0U);
-  EXPECT_EQ(cluster.decisions(0).entries(DecisionTable::kRemovals), 0U);
+  EXPECT_EQ(cluster.decisions(0).changes_stored(), stored);
 }
 
-// After the grant: request, order, read, bytes, confirmation and answer. So the read needs nothing
-// but the order.
-TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
+TEST_F(PutCosts, the_read_of_a_replica_needs_nothing_from_the_leader_but_its_order) {
   start(2);
   put(kWriter, 2);  // the first read from a node asks for its address
   ASSERT_EQ(ask(2, op::Get{whole_id(2), 10'000, 0}), Outcome::kOk);
@@ -199,15 +196,16 @@ TEST_F(PutCosts, a_put_with_two_replicas_takes_six_trips) {
     if (from.ends_with("/directory")) return;
     for (const directory::wire::Message& message : messages_in(bytes)) {
       const auto* const topic = std::get_if<directory::wire::TopicMessage>(&message);
-      if (topic == nullptr || topic->topic != directory::Topic::kReplicas) continue;
-      const std::vector batch = decode_batch<replication::ToNode>(topic->body).value();
-      for (const auto& each : batch) is_ordered |= std::holds_alternative<replication::Order>(each);
+      if (topic == nullptr || topic->topic != directory::Topic::kWrites) continue;
+      const std::vector batch = decode_batch<directory::writes::ToNode>(topic->body).value();
+      for (const auto& each : batch)
+        is_ordered |= std::holds_alternative<directory::writes::Stage>(each);
     }
   };
   ASSERT_TRUE(cluster.run_until([&] { return is_ordered; }));
   cluster.network.on_send = nullptr;
   cluster.freeze_directory(true);
-  EXPECT_TRUE(cluster.run_until([&] { return cluster.node(2).holds(whole_id(1)); }, 400));
+  EXPECT_TRUE(cluster.run_until([&] { return has_staged(cluster.node(2), whole_id(1)); }, 400));
   cluster.freeze_directory(false);
   await(tag);
 }

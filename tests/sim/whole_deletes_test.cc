@@ -234,12 +234,11 @@ TEST_F(Deletes, reach_a_holder_that_is_late_for_a_restarted_directory) {
   EXPECT_TRUE(cluster.run_until([&] { return !node(2).holds(whole_id(1)); }, 5000));
 }
 
-// The leader hangs up on a node that sends more.
-TEST_F(Deletes, beyond_the_leaders_limit_wait_on_their_node) {
+TEST_F(Deletes, by_the_thousand_cost_no_connection) {
   start_and_settle({1, 2});
   node(2).freeze(true);  // the deletes stay open until it is absent
   std::vector<uint32_t> tags;
-  for (uint32_t id = 1; id <= directory::deletes::kRequestsMax + 1'000; id++) {
+  for (uint32_t id = 1; id <= 17'000; id++) {
     tags.push_back(node(1).ask(op::Delete{whole_id(id)}));
   }
   EXPECT_FALSE(cluster.run_until([&] { return !node(1).objects.membership.is_admitted(); }, 500));
@@ -570,12 +569,12 @@ TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   node(2).tier->refuses_removals = true;
   ASSERT_TRUE(erase(1, 1));
   cluster.run_ms(5000);
-  EXPECT_EQ(node(1).objects.deletes.tombstones(), 0U);
-  EXPECT_EQ(node(2).objects.deletes.tombstones(), 1U);
+  EXPECT_EQ(node(1).objects.membership.tombstones(), 0U);
+  EXPECT_EQ(node(2).objects.membership.tombstones(), 1U);
   start_and_settle({2});
   EXPECT_EQ(read(2, 1), 0U);
   cluster.run_ms(3000);
-  EXPECT_EQ(node(2).objects.deletes.tombstones(), 0U);
+  EXPECT_EQ(node(2).objects.membership.tombstones(), 0U);
 }
 
 TEST_F(Deletes, a_put_does_not_replace_a_withheld_object) {
@@ -833,7 +832,15 @@ class RandomRun : private Site {
   }
   void put_anew(uint32_t at, uint32_t id) {
     if (!node(at).objects.membership.is_admitted()) return;
-    ASSERT_TRUE(put(at, id, ++serial_)) << "node " << at << " still has the deleted object " << id;
+    serial_++;
+    // A create waits for an open delete of its node.
+    const op::Create create{whole_id(id), sizeof serial_, 0, WholeNode::kPutTimeoutMs};
+    const auto [created, detail] = await(at, node(at).ask(create));
+    ASSERT_EQ(created.outcome, Outcome::kOk)
+        << "node " << at << ", object " << id << ": " << detail;
+    node(at).fill(created.offset, std::as_bytes(std::span(&serial_, 1)));
+    ASSERT_EQ(ask(at, op::Seal{{created.slot, created.generation}, WholeNode::kPutTimeoutMs}),
+              Outcome::kOk);
     writers_[serial_] = at;
     Object& object = objects_[id];
     object = {object.deleted_up_to, false, serial_, at, false};
@@ -882,7 +889,7 @@ class RandomRun : private Site {
     }
     cluster.run_ms(8000);
     for (uint32_t at = 1; at <= kNodes; at++) {
-      EXPECT_EQ(node(at).objects.deletes.tombstones(), 0U) << "node " << at;
+      EXPECT_EQ(node(at).objects.membership.tombstones(), 0U) << "node " << at;
       for (uint32_t id = 0; id < kIds; id++) {
         check_read(at, id, 50);
         if (objects_[id].live != 0) {

@@ -58,7 +58,6 @@ class Hinted : public ::testing::Test {
   struct How {
     uint32_t flags = OBJ_RANGE_NO_WAIT;
     uint32_t ticket = 0;
-    Version version_min = 0;
     Version if_version = 0;
     uint32_t count = 1;  // of ids
   };
@@ -71,7 +70,7 @@ class Hinted : public ::testing::Test {
     for (uint32_t i = 0; i < how.count; i++) {
       ranges[i] = {std::bit_cast<obj_id>(whole_id(first + i)), 0, 1, &bytes[i], 0, 0, 0};
       batch.add(ranges[i], {}, how.if_version);
-      batch.advise(how.ticket, how.version_min);
+      batch.advise(how.ticket);
     }
     session::RangeLane& lane = reader().range_lanes[0];
     std::vector<client::RangeBatch::Piece> pieces;
@@ -172,31 +171,6 @@ TEST_F(Hinted, a_wrong_hint_gets_one_attempt_and_is_corrected) {
     EXPECT_EQ(read(2), OBJ_ENOTFOUND);
   }
   EXPECT_EQ(reader().objects.hints.wrong(), 2U);
-}
-
-TEST_F(Hinted, a_hint_leads_to_no_put_below_the_floor_of_the_node_or_the_process) {
-  start();
-  put(kHolder, 1, 3);
-  ASSERT_EQ(read(1, {.count = 3}), kHolder);
-  cluster.node(kHolder).freeze_directory_link(true);
-  WholeNode& writer = cluster.node(kOther);
-  for (const uint32_t id : {1U, 2U, 3U}) {
-    const op::Create create{whole_id(id), 1, 0, 0, AttributesRef({.is_replacing = true})};
-    const session::Completion created = writer.answer(writer.ask(create))->completion;
-    writer.fill(created.offset, std::array{std::byte{kOther}});
-    writer.ask(op::Seal{{created.slot, created.generation}, 10'000});
-  }
-  cluster.run_ms(30);
-  const Version second = writer.store.look_up(whole_id(2))->placement.version;
-  ask(kReader, op::Lookup{{whole_id(1)}, 100});
-  reader().parts().hints.set_holder(HintKey(whole_id(1)), kHolder);  // as its read-ahead would
-  ASSERT_EQ(read(3), kHolder) << "the control: the holder still serves the old puts";
-  EXPECT_EQ(read(1), kOther);
-  reader().parts().hints.set_holder(HintKey(whole_id(2)), kHolder);
-  EXPECT_EQ(read(2, {.version_min = second}), kOther);
-  const Version third = writer.store.look_up(whole_id(3))->placement.version;
-  reader().parts().hints.set_holder(HintKey(whole_id(3)), kHolder);
-  EXPECT_EQ(read(3, {.if_version = third}), kOther);
 }
 
 TEST_F(Hinted, a_forgotten_node_that_has_missed_a_delete_is_not_asked) {

@@ -83,6 +83,7 @@ class Hops : public testing::Test {
   size_t bytes_of_deletes() {
     for (uint32_t id = 1; id <= 50; id++) put(3, id);
     EXPECT_TRUE(cluster.settle());
+    sent.clear();
     sent_bytes.clear();
     std::vector<uint32_t> tags;
     for (uint32_t id = 1; id <= 50; id++) tags.push_back(node(1).ask(op::Delete{whole_id(id)}));
@@ -211,7 +212,7 @@ TEST_F(Hops, carried_bytes_stay_for_20_ms) {
   EXPECT_TRUE(driver.offers().empty());
 }
 
-TEST_F(Hops, a_delete_voids_carried_bytes_that_wait) {
+TEST_F(Hops, carried_bytes_that_wait_serve_no_get_that_follows_a_delete) {
   start();
   put(2, 1);
   get(1, kAtTwo, 5000, true);
@@ -219,7 +220,12 @@ TEST_F(Hops, a_delete_voids_carried_bytes_that_wait) {
   cluster.run_ms(3);
   ASSERT_FALSE(node(1).objects.driver.offers().empty());
   ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  const uint32_t late = get(1, {.holder = 2, .if_exists = true});
+  put(3, 2);
+  EXPECT_EQ(await(1, late), Outcome::kNotFound);
+  cluster.run_ms(20);
   EXPECT_TRUE(node(1).objects.driver.offers().empty());
+  EXPECT_FALSE(node(1).holds(whole_id(1)));
 }
 
 TEST_F(Hops, a_short_get_of_a_few_ids_follows_hints) {
@@ -254,9 +260,11 @@ TEST_F(Hops, a_holder_gets_one_notice_of_use_in_10_ms_and_the_first_at_once) {
   EXPECT_EQ(sent[address_of(1)], 5);
 }
 
+// Each id is in a verdict, a revoke and a grant.
 TEST_F(Hops, deletes_travel_as_runs) {
   start();
-  EXPECT_LT(bytes_of_deletes(), 50 * 50U);
+  EXPECT_LT(bytes_of_deletes(), 50 * 110U);
+  EXPECT_LE(sent["directory:1"], 10);
 }
 
 // A step is one hop, and far shorter than any timer.

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "client/session/hello.hh"
-#include "node/put/put_service.hh"
+#include "node/write/writes.hh"
 #include "node/replicas/node_stop.hh"
 #include "node/replicas/stop_losses.hh"
 #include "node/wiring/node_core.hh"
@@ -290,7 +290,7 @@ class WholeNode {
   Result<ObjectRef> create_filled(const ObjectId& id, std::span<const std::byte> data,
                                   const Attributes& attributes) {
     const AttributesRef shared(attributes);
-    parts().put_service->expect(shared);
+    parts().writes->expect(shared);
     OBJ_TRY(const auto created, store.create({.id = id,
                                               .data_bytes = data.size(),
                                               .metadata_bytes = 0,

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "base/fields.hh"
-#include "directory/delete_messages.hh"
+#include "directory/write_messages.hh"
 #include "directory/scope_message.hh"
 #include "directory/wire/layout.hh"
 #include "tests/hex.hh"
@@ -204,27 +204,6 @@ TEST_F(Owners, only_an_administrator_drains_and_forgets) {
   EXPECT_EQ(call(kAlice, 1, op::Forget{3}), Outcome::kNotOwner);
   EXPECT_EQ(call(kRoot, 1, op::Forget{3}), Outcome::kOk);
   EXPECT_EQ(call(kRoot, 1, op::Drain{kStart, 0}), Outcome::kOk);
-}
-
-TEST(OwnersWire, golden_bytes_with_owners_and_from_before) {
-  using directory::deletes::Answer;
-  using directory::deletes::OwnCopy;
-  const auto hex = [](const auto& message) { return to_hex(encode_record(message).bytes()); };
-  const auto golden = [](const char* text) { return to_hex(from_hex(text)); };
-  EXPECT_EQ(hex(OwnCopy{5, true, false, Access(kPolicy, kBob)}),
-            golden("1500 0500000000000000 01 00 0500 ea030000 01 00000000"));
-  EXPECT_EQ(hex(Answer{1, Answer::Outcome::kNotOwner, 2, kAlice}),
-            golden("1500 0100000000000000 04 0200000000000000 e9030000"));
-  EXPECT_EQ(hex(directory::ScopeAnswer{1, 2, kAlice}),
-            golden("1400 0100000000000000 0200000000000000 e9030000"));
-  EXPECT_TRUE(decode_record<OwnCopy>(from_hex("0a00 0500000000000000 01 00"))
-                  .value()
-                  .deleter.may_administer());
-  EXPECT_EQ(
-      decode_record<directory::ScopeAnswer>(from_hex("1000 0100000000000000 0200000000000000"))
-          .value()
-          .refused_for,
-      kNoUser);
 }
 
 }  // namespace

@@ -510,10 +510,12 @@ TEST_F(Staged, a_delete_fails_it_and_takes_all_records) {
   for (uint32_t at = 1; at <= 3; at++) EXPECT_TRUE(disks[at].records.empty());
 }
 
-TEST_F(Staged, a_winners_removal_that_overtakes_the_refusal_is_a_conflict) {
+TEST_F(Staged, it_fails_cleanly_if_the_writers_copy_is_removed) {
   node(1).parts().deleter->delete_older({whole_id(1), node(1).store.clock().stamp()});
-  EXPECT_EQ(await(1, tag_), Outcome::kExists) << why;
+  EXPECT_EQ(await(1, tag_), Outcome::kUnavailable) << why;
   EXPECT_FALSE(is_unknown);
+  let_it_finish();
+  expect_for_good(1);
 }
 
 TEST_F(Staged, a_stop_waits_for_it) {
@@ -698,60 +700,66 @@ TEST_F(Replace, a_conditional_one_never_outlasts_a_delete_of_its_version) {
   }
 }
 
-TEST_F(Replace, a_delete_that_is_repeated_spares_a_put_that_built_on_its_first_try) {
+TEST_F(Replace, a_delete_whose_grant_is_lost_has_no_effect_until_it_claims_again) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);
-  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(100);
   cluster.network.set_dropping("directory:1", address_of(2), true);
-  const uint32_t tag = node(2).ask(op::Delete{whole_id(1)});
-  ASSERT_TRUE(cluster.run_until(
-      [&] { return cluster.directory_state().describe(whole_id(1)).copies.empty(); }, 100));
+  const uint32_t removal = node(2).ask(op::Delete{whole_id(1)});
   cluster.run_ms(50);
   cut_off(2, true);
-  ASSERT_EQ(put(3, 2, replacing(), only_version(0)), Outcome::kOk) << why;
-  cluster.network.silent_steps_max = 50;  // node 2 gives up the link that holds the answer
+  const uint32_t rival = start_put(node(3), 1, 2, {}, {}, 30'000);
+  cluster.network.silent_steps_max = 50;  // node 2 gives up the link that holds the grant
   cluster.run_ms(300);
+  EXPECT_TRUE(node(2).holds(whole_id(1)));
+  EXPECT_EQ(node(3).answer(rival), nullptr);
   cluster.network.silent_steps_max = 0;
   cluster.network.set_dropping("directory:1", address_of(2), false);
   cut_off(2, false);
-  EXPECT_EQ(await(2, tag), Outcome::kUnavailable);
-  EXPECT_TRUE(is_unknown);
-  expect_everywhere(2);
+  EXPECT_EQ(await(2, removal), Outcome::kOk) << why;
+  expect_everywhere(await(3, rival) == Outcome::kOk ? 2 : 0);
 }
 
-// Node 1's delete takes effect, and its answer is lost with the leader. Node 3's put builds on it.
+// Node 1's delete takes effect, and its grant is lost. Node 3's put builds on it.
 class RepeatedDelete : public Replace {
  protected:
   void SetUp() override {
     start_and_settle({1, 2, 3, 4});
     ASSERT_EQ(put(2, 1), Outcome::kOk);
-    cluster.run_ms(3000);  // no directory is rebuilding any more
-    cluster.network.set_dropping("directory:1", address_of(1), true);
+    cluster.run_ms(100);
     removal_ = node(1).ask(op::Delete{whole_id(1)});
-    cluster.run_ms(50);
+    ASSERT_TRUE(cluster.run_until([&] { return !node(2).holds(whole_id(1)); }));
+    cluster.network.set_dropping("directory:1", address_of(1), true);
     ASSERT_EQ(put(3, 2, {}), Outcome::kOk) << why;
     cut_off(1, true);
-    cut_off(3, true);
-    cluster.start_directory();
-    cluster.network.silent_steps_max = 50;  // node 1 gives up the link that holds the answer
+    cluster.network.silent_steps_max = 50;  // node 1 gives up the link that holds the grant
     cluster.run_ms(300);
     cluster.network.silent_steps_max = 0;
     cluster.network.set_dropping("directory:1", address_of(1), false);
-    cluster.run_ms(50);
   }
 
+  void restart_the_leader_without_node_3() {
+    cut_off(3, true);
+    cluster.start_directory();
+  }
+  // A leader that sees node 3's put cannot tell whether the delete came before it.
   void repeat_the_delete() {
     ASSERT_EQ(node(1).answer(removal_), nullptr);
     cut_off(1, false);
-    // The leader cannot tell whether node 3 has a put from before the call.
-    ASSERT_EQ(await(1, removal_), Outcome::kUnavailable) << why;
-    ASSERT_TRUE(is_unknown);
+    const Outcome outcome = await(1, removal_);
+    ASSERT_TRUE(outcome == Outcome::kOk || is_unknown) << why;
   }
 
   uint32_t removal_ = 0;
 };
 
+TEST_F(RepeatedDelete, spares_a_later_put_that_the_leader_knows) {
+  repeat_the_delete();
+  expect_everywhere(2);
+}
+
 TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_the_leader_has_not_met) {
+  restart_the_leader_without_node_3();
   repeat_the_delete();
   cut_off(3, false);
   ASSERT_TRUE(cluster.settle());
@@ -759,6 +767,7 @@ TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_the_leader_has_not_met)
 }
 
 TEST_F(RepeatedDelete, spares_a_later_put_on_a_node_that_is_joining_again) {
+  restart_the_leader_without_node_3();
   const directory::Members& members = cluster.directory_state().members();
   ASSERT_TRUE(cluster.run_until([&] { return members.is_absent(3); }));
   cut_off(3, false);
@@ -802,8 +811,7 @@ TEST_F(Replace, a_delete_ends_a_pull_by_ticket_from_a_holder_that_falls_absent) 
   EXPECT_EQ(read(2), 0U);
 }
 
-// The absence of node 4 needs a flush, which waits for the frozen node.
-TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_room_for) {
+TEST_F(Replace, a_delete_beside_failed_nodes_spares_the_put_that_it_has_made_room_for) {
   start_and_settle({1, 2, 3, 4});
   ASSERT_EQ(put(1, 1, {}), Outcome::kOk);
   cluster.run_ms(3000);  // no directory is rebuilding any more
@@ -820,18 +828,40 @@ TEST_F(Replace, a_delete_that_waits_does_not_remove_the_put_that_it_has_made_roo
   expect_everywhere(2);
 }
 
-TEST_F(Replace, no_put_takes_an_id_that_a_delete_has_freed_only_in_the_leaders_memory) {
-  start_and_settle({1, 2, 3});
-  ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
-  cut_off(3, true);
-  cluster.run_ms(2000);
-  cluster.decisions(0).write_failure = "the disk is full";
-  ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kUnavailable);
-  EXPECT_EQ(put(2, 2, {}), Outcome::kUnavailable);
-  EXPECT_EQ(put(2, 2, replacing(), only_version(0)), Outcome::kUnavailable);
-  EXPECT_FALSE(is_unknown);
-  cluster.decisions(0).write_failure = "";
-  EXPECT_EQ(put(2, 2, {}), Outcome::kOk) << why;
+// Node 3 has the only copy and is cut off, and the decision store has refused node 1's delete.
+class UnstoredDelete : public Replace {
+ protected:
+  void SetUp() override {
+    start_and_settle({1, 2, 3});
+    ASSERT_EQ(put(3, 1, {}), Outcome::kOk);
+    cluster.run_ms(100);
+    cut_off(3, true);
+    cluster.run_ms(2000);
+    cluster.decisions(0).write_failure = "the disk is full";
+    ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kUnavailable);
+  }
+  void heal() {
+    cluster.decisions(0).write_failure.clear();
+    cut_off(3, false);
+    ASSERT_TRUE(cluster.settle());
+    cluster.run_ms(1000);
+  }
+};
+
+TEST_F(UnstoredDelete, has_no_effect) {
+  EXPECT_FALSE(is_unknown) << why;
+  EXPECT_NE(put(2, 2, replacing(), only_version(0)), Outcome::kOk);
+  heal();
+  expect_everywhere(1);
+}
+
+TEST_F(UnstoredDelete, a_put_of_the_lost_name_outlasts_the_leader_and_the_holders_return) {
+  ASSERT_EQ(put(2, 2, {}), Outcome::kOk) << why;
+  cluster.kill_directory();
+  cluster.decisions(0).write_failure.clear();
+  cluster.start_directory();
+  heal();
+  for (const uint32_t at : {1U, 2U, 3U}) EXPECT_EQ(read(at), 2U) << "node " << at << ": " << why;
 }
 
 // If the commit failed, the next leader would remove the old value for the record, and then that.
@@ -842,14 +872,15 @@ TEST_F(Replace, a_holder_that_restarts_serves_its_staged_record_only_once_the_co
   durable.replicas = 2;
   durable.is_durable = true;
   cluster.decisions(0).commit_delay_ns = 1'500'000'000;
-  start_put(node(1), 1, 2, durable, {}, 60'000);
+  const uint32_t tag = start_put(node(1), 1, 2, durable, {}, 60'000);
   ASSERT_TRUE(cluster.run_until([&] { return has_staged(2, LocalPut::Place::kStorage); }));
   cluster.run_ms(100);
   start(2);
   EXPECT_FALSE(cluster.run_until([&] { return node(2).holds(whole_id(1)); }, 1'200));
   cluster.decisions(0).commit_delay_ns = 0;
-  ASSERT_TRUE(cluster.settle());
-  EXPECT_EQ(read(2), 2U);
+  ASSERT_EQ(await(1, tag), Outcome::kOk) << why;
+  expect_everywhere(2);
+  EXPECT_TRUE(node(2).parts().puts.current(whole_id(1)).value().is_primary);
 }
 
 TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_delete) {
@@ -857,7 +888,7 @@ TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_del
   ASSERT_EQ(put(1, 1), Outcome::kOk);
   ASSERT_EQ(await(3, start_put(node(3), 2, 7, {})), Outcome::kOk);
   cluster.decisions(0).commit_delay_ns = 1'500'000'000;
-  start_put(node(1), 1, 2, replacing(3, true), {}, 60'000);
+  const uint32_t tag = start_put(node(1), 1, 2, replacing(3, true), {}, 60'000);
   ASSERT_TRUE(cluster.run_until([&] { return has_staged(2, LocalPut::Place::kStorage); }));
   cluster.run_ms(100);
   cluster.decisions(0).write_failure = "the disk is full";
@@ -869,23 +900,21 @@ TEST_F(Replace, a_holder_whose_commit_a_failed_disk_cannot_store_holds_up_no_del
   EXPECT_FALSE(node(3).holds(whole_id(2)));
   cluster.decisions(0).write_failure.clear();
   cluster.decisions(0).commit_delay_ns = 0;
-  ASSERT_TRUE(cluster.settle());
+  ASSERT_EQ(await(1, tag), Outcome::kOk) << why;
   expect_everywhere(2);
 }
 
-TEST_F(Replace, a_step_that_another_has_superseded_before_its_answer_does_not_succeed) {
+TEST_F(Replace, no_second_step_builds_on_a_version_whose_successor_is_lost_unreported) {
   start_and_settle({1, 2, 3});
   ASSERT_EQ(put(2, 1), Outcome::kOk);
   const Version first = version(2);
-  const uint32_t tag = start_put(node(1), 1, 2, replacing(), only_version(first), 60'000);
-  ASSERT_TRUE(cluster.run_until([&] { return node(1).holds(whole_id(1)); }));
+  ASSERT_EQ(put(1, 2, replacing(), only_version(first)), Outcome::kOk) << why;
   mute(1, true);
   cluster.run_ms(15'000);
-  ASSERT_EQ(put(3, 3, replacing(), only_version(first)), Outcome::kOk) << why;
+  EXPECT_EQ(put(3, 3, replacing(), only_version(first)), Outcome::kLost) << why;
   mute(1, false);
-  EXPECT_EQ(await(1, tag), Outcome::kUnavailable);
-  EXPECT_TRUE(is_unknown);
-  expect_everywhere(3);
+  ASSERT_TRUE(cluster.settle());
+  expect_everywhere(2);
 }
 
 // Node 4 reads node 3's put just before both are cut off. They return after node 1 has put the
@@ -930,7 +959,7 @@ TEST_F(Replace, an_open_put_loses_to_either_lost_holder_that_returns_meanwhile) 
     attributes.is_durable = true;
     site.node(1).disk_completions_max = 0;
     const uint32_t tag = start_put(site.node(1), 1, 2, attributes, {}, 30'000);
-    ASSERT_TRUE(site.cluster.run_until([&] { return site.node(1).holds(whole_id(1)); }));
+    ASSERT_TRUE(site.cluster.run_until([&] { return site.has_staged(1); }));
     site.cut_off(returning, false);
     site.cluster.run_ms(3'000);
     site.node(1).disk_completions_max = SIZE_MAX;
@@ -1092,7 +1121,8 @@ TEST_F(AfterLookup, the_loss_of_the_own_copy_does_not_bring_the_old_value) {
   expect_no_old_value_from_the_follower();
 }
 
-TEST_F(AfterLookup, shared_storage_does_not_bring_the_old_value) {
+TEST_F(AfterLookup, shared_storage_does_not_bring_the_old_value_unless_reads_may_be_stale) {
+  options[1].allows_stale_reads = false;
   disks[2].mark = 4711;
   options[1].disk = &disks[2];
   put_old();

@@ -227,21 +227,27 @@ TEST_P(ReplacedReads, a_get_that_joins_before_the_replace_finishes_too_and_a_lat
   EXPECT_EQ(value_for(late), 2U);
 }
 
-TEST_P(ReplacedReads, a_get_does_not_join_on_a_node_that_hears_late_of_the_replace) {
+TEST_P(ReplacedReads, the_replace_waits_for_a_node_that_hears_late_of_it) {
   start();
   const uint32_t first = get(0);
   cluster_.run_ms(400);
   reader().freeze_directory_link(true);
-  start_put(cluster_.node(kHolder), 1, 2, kBytes);
+  WholeNode& replacer = cluster_.node(writer());
+  const uint32_t replacing = start_put(replacer, 1, 2, kBytes);
   cluster_.run_ms(50);
-  const uint32_t late = get(1);
+  const uint32_t overlapping = get(1);
   cluster_.run_ms(300);
+  EXPECT_EQ(replacer.answer(replacing), nullptr);
   reader().freeze_directory_link(false);
+  ASSERT_EQ(await(replacer, replacing).outcome, Outcome::kOk);
+  const uint32_t late = get(2);
   EXPECT_EQ(value_for(first), 1U);
+  EXPECT_NE(value_for(overlapping), kNoValue);
   EXPECT_EQ(value_for(late), 2U);
 }
 
-TEST_P(ReplacedReads, a_delete_ends_the_get) {
+// The delete reaches the holder of the replaced value only if that has put the new one too.
+TEST_P(ReplacedReads, a_delete_ends_the_get_or_lets_it_finish_alone) {
   start();
   const uint32_t tag = get();
   cluster_.run_ms(400);
@@ -249,7 +255,14 @@ TEST_P(ReplacedReads, a_delete_ends_the_get) {
   cluster_.run_ms(300);
   WholeNode& deleter = cluster_.node(kThird);
   ASSERT_EQ(await(deleter, deleter.ask(op::Delete{whole_id(1)})).outcome, Outcome::kOk);
-  EXPECT_EQ(await(reader(), tag).outcome, Outcome::kNotFound);
+  const uint32_t late = get(1);
+  if (writer() == kHolder) {
+    EXPECT_EQ(await(reader(), tag).outcome, Outcome::kNotFound);
+  } else {
+    EXPECT_EQ(value_for(tag), 1U);
+  }
+  EXPECT_EQ(value_for(late), kNoValue);
+  EXPECT_FALSE(reader().holds(whole_id(1)));
   expect_that_the_memory_returns();
 }
 

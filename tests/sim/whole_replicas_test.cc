@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/sim/long_names.hh"
+#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_replicas_test {
@@ -65,7 +66,9 @@ class Site {
     return attributes;
   }
   Outcome put(uint32_t number, uint32_t id, const Attributes& attributes = {}) {
-    return outcome(number, begin_put(number, id, attributes));
+    const Outcome ended = outcome(number, begin_put(number, id, attributes));
+    if (ended == Outcome::kOk) let_holders_link(cluster, whole_id(id), kNodesMax);
+    return ended;
   }
   uint32_t begin_drain(uint32_t number) {
     node(number).ask(op::Drain{DrainAction::kStart, 0});
@@ -140,9 +143,11 @@ TEST_F(Replicas, a_put_returns_when_its_copies_are_kept_and_waits_for_no_timer) 
   start(3);
   cluster.step_ns = 1000;
   const uint64_t began_ns = cluster.now_ns();
-  ASSERT_EQ(put(1, 1, kept(3)), Outcome::kOk);
+  ASSERT_EQ(outcome(1, begin_put(1, 1, kept(3))), Outcome::kOk);
+  for (const uint32_t number : {2U, 3U})
+    EXPECT_TRUE(holders(1).contains(number) || has_staged(node(number), whole_id(1))) << number;
+  ASSERT_TRUE(settles_at(1, 3));
   EXPECT_LT(cluster.now_ns() - began_ns, 500'000u);
-  EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
   for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
   EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
 }
@@ -169,20 +174,6 @@ TEST_F(Replicas, a_failed_put_leaves_nothing_behind) {
   node(1).ask(op::Cancel{tag});
   EXPECT_EQ(outcome(1, tag), Outcome::kCancelled);
   EXPECT_TRUE(is_nowhere(1) && is_nowhere(2) && is_nowhere(3));
-}
-
-// Else the reconciler repairs its copies if the node reaches the leader between two requests.
-TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
-  start(2);
-  const uint32_t tag = begin_put(1, 1, kept(3));
-  ASSERT_TRUE(node(1).holds(whole_id(1)));
-  cluster.kill_directory();
-  ASSERT_EQ(outcome(1, tag), Outcome::kUnavailable);
-  const DeleteAgent& deletes = node(1).objects.deletes;
-  for (int repeats = 0; repeats < 3; repeats++) {
-    if (!cluster.run_until([&] { return !deletes.has_open(); }, 6'000)) continue;
-    EXPECT_TRUE(cluster.run_until([&] { return deletes.has_open(); }, 200));
-  }
 }
 
 TEST_F(Replicas, a_failed_put_spares_an_earlier_put_of_its_id) {
@@ -246,15 +237,16 @@ TEST_F(Replicas, a_put_without_time_fails_soon_and_one_without_limit_when_its_cl
   EXPECT_TRUE(is_nowhere(1));
 }
 
-TEST_F(Replicas, a_put_that_loses_its_copy_succeeds_only_if_a_delete_took_it) {
+TEST_F(Replicas, a_put_that_lacks_nodes_lets_a_delete_pass_and_takes_effect_after_it) {
   start(2);
-  const uint32_t deleted = begin_put(1, 1, kept(3));
-  const uint32_t lost = begin_put(1, 2, kept(3));
+  const uint32_t waiting = begin_put(1, 1, kept(3));
   cluster.run_ms(200);
-  node(2).ask(op::Delete{whole_id(1)});
-  node(1).store.remove(whole_id(2));
-  EXPECT_EQ(outcome(1, deleted), Outcome::kOk);
-  EXPECT_NE(outcome(1, lost), Outcome::kOk);
+  ASSERT_EQ(outcome(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  ASSERT_EQ(node(1).answer(waiting), nullptr);
+  cluster.start_node(3);
+  ASSERT_EQ(outcome(1, waiting), Outcome::kOk);
+  EXPECT_TRUE(settles_at(1, 3));
+  EXPECT_TRUE(reads(2, 1));
 }
 
 TEST_F(Replicas, the_summary_is_partial_until_a_new_directory_has_counted) {
@@ -359,6 +351,7 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
     Site site(steps);
     site.start(3, {.pull = {.object_chunk_size = 1024}});
     ASSERT_EQ(site.put(1, 1, Site::kept(2)), Outcome::kOk);
+    ASSERT_TRUE(site.cluster.settle());
     const uint32_t victim = *site.holders(1).rbegin();
     const uint32_t spare = 5 - victim;
     site.cluster.kill_node(victim);
@@ -424,7 +417,7 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
 
 using Durable = Replicas;
 
-TEST_F(Durable, one_copy_needs_storage_and_no_directory_after_its_grant) {
+TEST_F(Durable, one_copy_needs_storage_and_waits_for_a_leader) {
   start_with_disk(1);
   cluster.start_node(2);
   const auto refused = await(2, begin_put(2, 1, durable(1)));
@@ -434,8 +427,11 @@ TEST_F(Durable, one_copy_needs_storage_and_no_directory_after_its_grant) {
   const uint32_t tag = begin_put(1, 1, durable(1));
   cluster.kill_directory();
   cluster.run_ms(1000);
-  ASSERT_EQ(node(1).answer(tag), nullptr);
   node(1).disk_completions_max = SIZE_MAX;
+  cluster.run_ms(1000);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  EXPECT_TRUE(is_nowhere(1));
+  restart_directory();
   EXPECT_EQ(outcome(1, tag), Outcome::kOk);
   EXPECT_EQ(stored_at(1), Nodes{1});
 }
@@ -717,6 +713,7 @@ TEST(LongNames, a_burst_of_replicated_puts_succeeds) {
       site.start(2, {.arena_bytes = 1 << 20, .slots = 2048});
       for (const NamedPut& put : begin_long_puts(site.node(1), kind, 300, name_bytes)) {
         ASSERT_EQ(site.outcome(1, put.tag), Outcome::kOk) << name_bytes;
+        let_holders_link(site.cluster, put.id, 2);
         ASSERT_TRUE(site.node(2).holds(put.id));
       }
     }

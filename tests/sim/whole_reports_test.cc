@@ -40,8 +40,8 @@ class WholeReportsTest : public ::testing::Test {
   uint64_t sent(uint32_t node) { return cluster_.node(node).directory_messages(); }
   // The writer has the turns of the ids below `count` afterwards, so their puts send no claim.
   void claim(uint32_t count) {
-    PutClaims& claims = cluster_.node(kWriter).objects.put_claims;
-    for (uint32_t id = 0; id < count; id++) claims.expect(whole_id(id), kNoScope);
+    Writes& claims = *cluster_.node(kWriter).parts().writes;
+    for (uint32_t id = 0; id < count; id++) claims.claim_expected(whole_id(id), kNoScope);
     ASSERT_TRUE(cluster_.run_until([&] { return claims.has_turn(whole_id(count - 1), kNoScope); }));
   }
   void put(uint32_t id) {

@@ -960,25 +960,17 @@ TEST(WholeScopes, a_node_with_a_fast_clock_shortens_no_ttl_on_the_others) {
 
 // ---- many nodes ---------------------------------------------------------------------------------
 
-// Each call here makes the leader write to all nodes.
-TEST(LargeCluster, scopes_and_flushes_are_followed_by_a_pause_that_grows_with_the_nodes) {
+// The end of a scope makes the leader write to all nodes.
+TEST(LargeCluster, the_end_of_a_scope_is_followed_by_a_pause_that_grows_with_the_nodes) {
   constexpr uint32_t kNodes = 28;
   constexpr uint32_t kCalls = 20;
   World world(kNodes);
   world.cluster.run_ms(2 * kLossMs);
   world.cluster.step_ns = 10'000;
-  const auto us_for = [&](const std::function<Operation(uint32_t)>& call) {
-    const uint64_t began_ns = world.cluster.now_ns();
-    for (uint32_t number = 0; number <= kCalls; number++) {
-      EXPECT_EQ(world.call({1}, call(number)), Outcome::kOk);
-    }
-    return (world.cluster.now_ns() - began_ns) / 1000 / kCalls;
-  };
-  EXPECT_GE(us_for([](uint32_t number) { return op::EndScope{number + 1}; }), 200 * (kNodes - 9));
-  // A flush asks the subscribers of the id.
-  for (uint32_t node = 1; node <= kNodes; node++) world.ask({node}, op::Get{whole_id(0), -1, 0});
-  world.cluster.run_ms(10);
-  EXPECT_GE(us_for([](uint32_t /*number*/) { return op::Delete{whole_id(0)}; }), 20 * (kNodes - 9));
+  const uint64_t began_ns = world.cluster.now_ns();
+  for (uint32_t number = 0; number <= kCalls; number++)
+    EXPECT_EQ(world.call({1}, op::EndScope{number + 1}), Outcome::kOk);
+  EXPECT_GE((world.cluster.now_ns() - began_ns) / 1000 / kCalls, 200 * (kNodes - 9));
 }
 
 }  // namespace

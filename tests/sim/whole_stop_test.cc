@@ -88,8 +88,8 @@ TEST_F(Stop, refuses_new_puts_and_hands_on_one_that_is_sealed_in_its_turn) {
   hang_pulls_from(1);
   const uint32_t early = begin_create(1, 0, kKept);
   const uint32_t late = begin_create(1, 3, kKept);
-  ASSERT_TRUE(cluster.run_until(
-      [&] { return node(1).objects.put_claims.has_turn(whole_id(0), kNoScope); }));
+  ASSERT_TRUE(
+      cluster.run_until([&] { return node(1).parts().writes->has_turn(whole_id(0), kNoScope); }));
   node(1).begin_stop();
   cluster.step();
   EXPECT_EQ(put(1, 2, kKept).completion.outcome, Outcome::kUnavailable);

@@ -444,11 +444,12 @@ TEST_F(WholeStorage, a_get_of_what_was_deleted_while_it_is_read_back_says_so_whe
   node().disk_completions_max = 0;
   const uint32_t get = node().ask(op::Get{whole_id(1), 100, 0});
   cluster.run_ms(5);
-  node().ask(op::Delete{whole_id(1)});
-  cluster.run_ms(50);
+  const uint32_t erase = node().ask(op::Delete{whole_id(1)});
+  cluster.run_ms(20);
+  node().disk_completions_max = SIZE_MAX;  // the delete ends when its removal is durable
+  EXPECT_EQ(await(erase, 30).completion.outcome, Outcome::kOk);
   EXPECT_EQ(node().answer(get), nullptr);
   EXPECT_EQ(await(get, 100).completion.outcome, Outcome::kNotFound);
-  node().disk_completions_max = SIZE_MAX;
 }
 
 // A producer that makes sure, before its put, that nothing is in the way.

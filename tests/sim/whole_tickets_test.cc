@@ -213,11 +213,10 @@ TEST_F(WholeTickets, a_lookup_trusts_this_node_over_an_older_answer) {
   const uint32_t tag = node(1).ask(op::Lookup{{whole_id(2), whole_id(3)}, 5000});
   cluster.run_ms(5);
   put_unheard(1, 3);
-  node(1).ask(op::Delete{whole_id(2)});
   cluster.run_ms(5);
   cluster.freeze_directory(false);
   const std::vector<Presence> found = found_by(1, tag, 2);
-  EXPECT_EQ(found.at(0).place, Place::kNowhere);
+  EXPECT_EQ(found.at(0).place, Place::kRemoteMemory);
   EXPECT_EQ(found.at(1).place, Place::kLocalMemory);
 }
 
@@ -475,13 +474,16 @@ TEST_F(WholeTickets, a_ticket_of_a_deleted_object_gives_only_a_later_put) {
   EXPECT_TRUE(reads(1, 1, {.holder = 2}, 5));
 }
 
-TEST_F(WholeTickets, a_ticket_gives_nothing_while_this_node_deletes_the_object) {
+TEST_F(WholeTickets, a_ticket_gives_the_object_until_this_nodes_delete_is_decided) {
   put(2, 1);
   ASSERT_TRUE(cluster.settle());
   cluster.freeze_directory(true);
-  node(1).ask(op::Delete{whole_id(1)});
-  EXPECT_NE(ask(1, get(1, {.holder = 2}, 100)), Outcome::kOk);
-  EXPECT_EQ(node(1).objects.pulled_bytes(), 0U);
+  const uint32_t erase = node(1).ask(op::Delete{whole_id(1)});
+  EXPECT_TRUE(reads(1, 1, {.holder = 2}));
+  cluster.freeze_directory(false);
+  ASSERT_EQ(await(1, erase).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(ask(1, get(1, {.holder = 2, .if_exists = true})), Outcome::kNotFound);
+  EXPECT_FALSE(node(1).holds(whole_id(1)));
 }
 
 TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of docs/internals/puts.md, one at a time. The workload meets them all at once.
+// The rules of docs/internals/writes.md, one at a time. The workload meets them all at once.
 #include <gtest/gtest.h>
 
 #include <cstring>
@@ -99,8 +99,8 @@ class Turns : public testing::Test {
   }
   // As for a reader's parked ask.
   void expect_put(uint32_t number, ScopeId scope) {
-    PutClaims& claims = node(number).parts().cluster->put_claims;
-    claims.expect(id, scope);
+    Writes& claims = *node(number).parts().writes;
+    claims.claim_expected(id, scope);
     ASSERT_TRUE(cluster.run_until([&] { return claims.has_turn(id, scope); }));
   }
   size_t open_turns() { return cluster.directory_state().holdings().turns().size(); }
@@ -176,15 +176,14 @@ TEST_F(Turns, a_frozen_node_does_not_seal_under_the_grant_that_it_had_before) {
   EXPECT_EQ(outcome(seal), Outcome::kExists);
 }
 
-TEST_F(Turns, a_grant_that_has_waited_for_a_frozen_node_is_void) {
+TEST_F(Turns, a_grant_that_has_waited_for_a_frozen_node_beyond_its_lease_is_void) {
   const Asked late = begin_put(1, {}, 0, 60'000);
   ASSERT_TRUE(cluster.run_until([&] { return open_turns() == 1; }));
   node(1).freeze(true);
-  cluster.run_ms(600);
+  ASSERT_EQ(put(2, {}, 30'000), Outcome::kOk);
   node(1).freeze(false);
-  const uint64_t batch = cluster.directory_state().holdings().turns().last_batch();
-  EXPECT_EQ(outcome(late), Outcome::kOk);
-  EXPECT_GT(cluster.directory_state().holdings().turns().last_batch(), batch);
+  EXPECT_EQ(outcome(late), Outcome::kExists);
+  EXPECT_EQ(writer_read_on(1), 2);
 }
 
 // ---- answers wait for the turn ------------------------------------------------------------------
@@ -225,12 +224,15 @@ TEST_F(Turns, a_comparison_waits_for_the_turn_and_sees_the_put) {
   EXPECT_EQ(outcome(replace), Outcome::kExists);
 }
 
-TEST_F(Turns, a_delete_on_its_node_comes_before_a_put_that_waits_for_its_turn) {
+TEST_F(Turns, the_puts_and_deletes_of_one_node_take_effect_in_their_order) {
   ASSERT_EQ(put(2), Outcome::kOk);
-  const Asked waiting = begin_put(1);
+  const Asked before = begin_put(1);
   const Asked erase = ask(1, op::Delete{id});
+  EXPECT_EQ(outcome(before), Outcome::kExists);
+  ASSERT_EQ(answer(erase), nullptr);
+  const Asked after = begin_put(1, {}, 0, 5'000);
   EXPECT_EQ(outcome(erase), Outcome::kOk);
-  EXPECT_EQ(outcome(waiting), Outcome::kOk);
+  EXPECT_EQ(outcome(after), Outcome::kOk);
   EXPECT_EQ(writer_read_on(3), 1);
 }
 
@@ -316,7 +318,7 @@ TEST_F(Turns, a_put_that_awaits_its_replicas_fails_if_another_has_won_the_name_m
   ASSERT_EQ(put(2, {}, 30'000), Outcome::kOk);
   cluster.run_ms(10);
   node(1).freeze(false);
-  EXPECT_EQ(outcome(cut_off), Outcome::kUnavailable);
+  EXPECT_EQ(outcome(cut_off), Outcome::kExists);
   EXPECT_EQ(writer_read_on(1), 2);
 }
 
@@ -410,7 +412,9 @@ TEST_F(Turns, a_lost_put_that_returns_outlasts_one_that_still_awaits_its_replica
   const Asked doomed = begin_put(2, {.replicas = 4}, 0, 5'000);
   cluster.run_ms(100);
   start(1);
-  EXPECT_EQ(outcome(doomed), Outcome::kExists);
+  ASSERT_TRUE(cluster.settle());
+  start(4);
+  EXPECT_EQ(outcome(doomed), Outcome::kExists) << answer(doomed)->detail;
   cluster.run_ms(5'000);
   for (uint32_t reader = 1; reader <= 3; reader++) EXPECT_EQ(writer_read_on(reader), 1);
 }
@@ -471,7 +475,7 @@ TEST_F(Turns, it_waits_only_one_timeout_for_members_without_storage) {
   EXPECT_GE(ms_of([&] { EXPECT_EQ(put(3, {}, 30'000), Outcome::kOk); }), 9'000);
 }
 
-// ---- deletes that are sent again ----------------------------------------------------------------
+// ---- deletes that wait --------------------------------------------------------------------------
 
 // Only a leader with standbys refuses deletes when it hears fewer than half of the members.
 class TurnsWithStandbys : public Turns {
@@ -479,31 +483,35 @@ class TurnsWithStandbys : public Turns {
   TurnsWithStandbys() : Turns(3) {}
 };
 
-TEST_F(TurnsWithStandbys, a_refused_delete_spares_the_put_that_has_taken_the_name_it_freed) {
+TEST_F(TurnsWithStandbys, a_delete_frees_no_name_while_the_leader_is_in_the_minority) {
   for (const uint32_t number : {4U, 5U}) cluster.start_node(number);
   ASSERT_TRUE(cluster.settle());
   ASSERT_EQ(put(1), Outcome::kOk);
   for (const uint32_t number : {3U, 4U, 5U}) cluster.kill_node(number);
   cluster.run_ms(4'000);
-  const Asked refused = ask(1, op::Delete{id});
+  const Asked waiting = ask(1, op::Delete{id});
   cluster.run_ms(300);
-  ASSERT_EQ(put(2), Outcome::kOk);
-  ASSERT_EQ(answer(refused), nullptr);
+  EXPECT_EQ(put(2), Outcome::kExists);
+  EXPECT_EQ(writer_read_on(2), 1);
+  ASSERT_EQ(answer(waiting), nullptr);
   start(3);
-  await(refused);
+  EXPECT_EQ(outcome(waiting), Outcome::kOk);
+  ASSERT_EQ(put(2), Outcome::kOk);
   EXPECT_EQ(writer_read_on(3), 2);
 }
 
-TEST_F(Turns, a_repeated_delete_is_not_done_while_an_unheard_member_may_keep_a_put) {
+TEST_F(Turns, a_repeated_delete_waits_out_the_lease_of_an_unheard_member_and_takes_its_put) {
   ASSERT_EQ(put(2), Outcome::kOk);
   cluster.freeze_directory(true);
   const Asked repeated = ask(1, op::Delete{id});
   cluster.run_ms(5);
   node(2).freeze(true);
   cluster.start_directory();
-  EXPECT_EQ(outcome(repeated), Outcome::kUnavailable);
-  EXPECT_TRUE(answer(repeated)->detail.contains("delete again")) << answer(repeated)->detail;
-  EXPECT_EQ(outcome(ask(1, op::Delete{id})), Outcome::kOk);
+  EXPECT_EQ(outcome(repeated), Outcome::kOk);
+  EXPECT_TRUE(node(2).holds(id));
+  EXPECT_FALSE(node(2).hit(id, cluster.now_ns()));
+  node(2).freeze(false);
+  EXPECT_EQ(outcome(begin_get(2)), Outcome::kNotFound);
 }
 
 // ---- new decision stores ------------------------------------------------------------------------

@@ -125,6 +125,7 @@ class RandomRun {
         count_if(true, call.is_ok() ? "puts" : "failed puts");
         count_if(call.is_ok() && call.attributes.is_replacing, "replaces");
         count_if(call.is_ok() && call.based_on, "steps");
+        count_if(call.is_ok() && call.inherits && call.attributes.replicas > 1, "heirs");
         count_if(call.is_conditional && call.outcome == session::Outcome::kExists, "conflicts");
         count_if(call.is_plain() && call.outcome == session::Outcome::kExists, "refused puts");
         count_if(call.is_ok() && call.is_inline, "inline puts");
@@ -512,7 +513,7 @@ class RandomRun {
         if (node.objects.directory.subscriptions().contains(whole_id(name)))
           return who + " still has a subscription";
       }
-      if (node.objects.deletes.tombstones() > 0) return who + " still has a tombstone";
+      if (node.objects.membership.tombstones() > 0) return who + " still has a tombstone";
       if (knows_scopes && site_.has_scopes_in_journal(number)) return who + " still stores a scope";
     }
     return std::nullopt;
@@ -582,6 +583,7 @@ TEST(Workload, keeps_the_promises) {
                                 {"failed puts", 300},
                                 {"replaces", 200},
                                 {"steps", 100},
+                                {"heirs", 10},
                                 {"conflicts", 50},
                                 {"refused puts", 200},
                                 {"inline puts", 100},

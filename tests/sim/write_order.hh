@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/write_order.hh -- whether the writes and comparisons of one name are linearizable.
+// tests/sim/write_order.hh -- whether the calls on one name are linearizable.
 //
-// A call that has succeeded, a comparison that has failed, and a get after a recovery are
-// *required*: each has its moment between its begin and its end. A write with an unknown outcome is
-// *optional*: it has a moment before the next recovery, or none. Any other replace has none.
-//
-// A plain put is optional too, because an older put may hide it. So is an exclusive put that
-// fails while it waits for its copies, because others see it meanwhile.
+// A write that has succeeded, a write that the name's value has refused, and a read that has found
+// a value or none are *required*: each has its moment between its begin and its end. A write with
+// an unknown outcome is *optional*: it has a moment before the next recovery, or none. Any other
+// call has none.
 //
 // The search walks through the history, and keeps every state that some order has reached.
 #pragma once
@@ -103,17 +101,17 @@ class WriteOrder {
     std::map<std::pair<uint32_t, Numbers>, std::vector<Numbers>> optional_;
   };
 
+  // A put that misses fast is also refused beside one that is still being filled.
   static bool only_looks(const Call& call) {
-    if (call.is_read()) return call.must_find && call.outcome;
-    return call.is_conditional && call.outcome == session::Outcome::kExists && !call.is_unknown;
+    if (call.is_read())
+      return call.read || call.is_called_absent || (call.must_find && call.outcome);
+    return call.outcome == session::Outcome::kExists && !call.is_unknown && !call.misses_fast;
   }
   static bool is_required(const Call& call) {
     return only_looks(call) || (!call.is_read() && call.is_ok());
   }
   static bool is_optional(const Call& call) {
-    if (call.is_read() || is_required(call)) return false;
-    // A put that fails for its copies can be read until it has removed them.
-    return call.is_unknown || (call.is_plain() && call.outcome != session::Outcome::kExists);
+    return !call.is_read() && !is_required(call) && call.is_unknown;
   }
   static Time last_moment(const Call& call) {
     return is_required(call) ? call.end : call.acts_until;
@@ -184,21 +182,14 @@ class WriteOrder {
     if (call.expected ? call.expected != value || may_be_absent(value, call) : value != kNothing) {
       return true;
     }
-    return std::ranges::any_of(exceptions_.puts_of(call.name), [&](const Call* put) {
-      return may_return(put->number, call) || (!call.expected && occupies_the_id(*put, call));
-    });
+    return std::ranges::any_of(exceptions_.puts_of(call.name),
+                               [&](const Call* put) { return may_return(put->number, call); });
   }
 
   // Its holders died before it had removed the older put for good, so that one may be back.
   bool has_died_unanswered(uint32_t value, const Call& call) const {
     return value != kNothing && calls_.at(value)->is_unknown &&
            exceptions_.is_killed(*calls_.at(value), last_moment(call));
-  }
-
-  // A put that does not replace has its id on its own node from its create on.
-  static bool occupies_the_id(const Call& put, const Call& call) {
-    return !put.attributes.is_replacing && put.node == call.node && put.begin < call.end &&
-           call.begin < put.end;
   }
 
   // Whether the call may find no object, although the last write was that put.
@@ -208,25 +199,27 @@ class WriteOrder {
     if (!is_new) return known->second;
     const Call& old = *calls_.at(value);
     const Time until = last_moment(call);
-    return known->second = (!old.attributes.is_replacing && !old.is_ok()) ||
-                           exceptions_.may_have_lost_its_scope(old, until) ||
+    return known->second = exceptions_.may_have_lost_its_scope(old, until) ||
                            exceptions_.is_killed(old, until) ||
                            exceptions_.exception_4(old, call) ||
-                           (!call.is_read() && exceptions_.exception_5(old, call, call));
+                           (call.is_read() && exceptions_.is_unwatched_loss(old, call)) ||
+                           exceptions_.exception_5(old, call, call);
   }
 
-  // Whether the put was removed, and exception 5 covers each of its removals before the call.
+  // Whether the put has lost its name to another one while its holders were lost, or was removed.
+  // Exception 5 must cover each of its removals before the call.
   bool may_return(uint32_t number, const Call& call) const {
-    if (!exceptions_.is_wiped(0, call.end)) return false;
     const Call& put = *calls_.at(number);
     // A put that needs a free id removes the puts of absent nodes too.
-    bool is_removed = std::ranges::any_of(exceptions_.puts_of(put.name), [&](const Call* later) {
-      if (!later->needs_absence() || later->has_failed_cleanly() || later->holders.empty())
-        return false;
-      const Call grant{.kind = later->kind, .end = later->holders.front().since};
-      return put.end < grant.end && grant.end < call.end &&
-             exceptions_.exception_5(put, grant, call);
-    });
+    bool is_removed =
+        exceptions_.may_give_way(put, call.end) ||
+        std::ranges::any_of(exceptions_.puts_of(put.name), [&](const Call* later) {
+          if (!later->needs_absence() || later->has_failed_cleanly() || later->holders.empty())
+            return false;
+          const Call grant{.kind = later->kind, .end = later->holders.front().since};
+          return put.end < grant.end && grant.end < call.end &&
+                 exceptions_.exception_5(put, grant, call);
+        });
     for (const Call* removal : exceptions_.removals_of(put)) {
       if (removal->begin > call.end || removal == &call) continue;
       if (exceptions_.exception_5(put, *removal, call)) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The node's table of hints and floors, as the daemon writes it and a client reads it.
+// The node's table of hints, as the daemon writes it and a client reads it.
 #include "store/shared/hint_table.hh"
 
 #include <gtest/gtest.h>
@@ -55,46 +55,12 @@ TEST(HintTable, changes_or_clears_one_hint_of_a_bucket) {
   EXPECT_EQ(table.client.holder_of(key(8)), 5U);
 }
 
-TEST(HintTable, a_floor_concerns_other_ids_only_while_its_line_overflows) {
-  Shared table(0);
-  table.daemon.raise_floor(key(0), 100);
-  for (uint64_t id = 1; id < 2'000; id++) ASSERT_TRUE(table.client.accepts(key(id), 1));
-  for (uint64_t id = 1; id < 2'000; id++) table.daemon.raise_floor(key(id), 100 + id * 7 % 2'000);
-  for (uint64_t id = 0; id < 2'000; id++)
-    ASSERT_FALSE(table.client.accepts(key(id), 99 + id * 7 % 2'000));
-  EXPECT_FALSE(table.client.accepts(key(5'000), 1));
-  table.daemon.raise_floor(key(0), 3'000);
-  table.daemon.settle(4'000);
-  EXPECT_TRUE(table.client.accepts(key(5'000), 1));
-  EXPECT_FALSE(table.client.accepts(key(0), 2'999));
-}
-
-TEST(HintTable, a_reader_never_misses_a_floor_that_is_being_displaced) {
-  constexpr uint64_t kIds = 300'000;
-  Shared table(0);
-  std::atomic<uint64_t> raised = 0;
-  const std::jthread daemon([&] {
-    for (uint64_t id = 1; id <= kIds; id++) {
-      table.daemon.raise_floor(key(id), id);
-      raised = id;
-    }
-  });
-  for (uint64_t last = 0; last < kIds;) {
-    last = raised;
-    for (uint64_t id = last; id > 0 && id + 400 > last; id--)
-      ASSERT_FALSE(table.client.accepts(key(id), id - 1));
-  }
-}
-
-// Released clients find an entry and a floor in these places.
 // Clients read these bytes: if they change, raise kProtocol (base/protocol.hh).
 TEST(HintTable, has_its_golden_layout) {
   Shared table(4096);
   table.daemon.set_holder(HintKey(ObjectId{}), 7);
-  table.daemon.raise_floor(HintKey(ObjectId{}), 9);
-  EXPECT_EQ(table.memory[0].words, (Line{{4096, 9}}.words));
-  EXPECT_EQ(table.memory[1 + 40].words, (Line{{9, 0, 0, 0, 0xd2b6a28a}}.words));
-  EXPECT_EQ(table.memory[1 + 256 + 81].words[0], 0x7'd2b6a28aU);
+  EXPECT_EQ(table.memory[0].words, (Line{{4096}}.words));
+  EXPECT_EQ(table.memory[1 + 81].words[0], 0x7'd2b6a28aU);
   EXPECT_FALSE(HintTable(table.bytes().first(table.bytes().size() - 1)).exists());
 }
 

@@ -28,7 +28,6 @@ gtest_programs += {
     'system_memory',
     'control_groups',
     'table_view',
-    'version_floors',
     'withholding',
   ],
   'dependencies': [store_dep, log_dep],

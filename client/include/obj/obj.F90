@@ -24,7 +24,7 @@ module obj
     OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18, OBJ_EEND = -19
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
     OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64, &
-    OBJ_PUT_MISS_FAST = 128
+    OBJ_PUT_MISS_FAST = 128, OBJ_PUT_NOT_DURABLE = 256, OBJ_PUT_KEEP_TTL = 512
   integer, parameter, public :: OBJ_GET_IF_EXISTS = 1, OBJ_GET_EXPECTED = 4
   integer, parameter, public :: OBJ_FOREVER = -1
 
@@ -138,9 +138,9 @@ module obj
   ! See struct obj_put_options.
   type, public :: obj_put_options
     integer :: flags = 0
-    integer :: replicas = 1
+    integer :: replicas = 0             ! 0: one, or what a replace inherits
     integer(i64) :: ttl_ms = 0
-    character(:), allocatable :: scope  ! not allocated: $OBJD_SCOPE; blank: none
+    character(:), allocatable :: scope  ! not allocated: inherited or $OBJD_SCOPE; blank: none
     integer(i64) :: if_version = 0      ! with OBJ_PUT_IF_VERSION
   end type
 

@@ -276,6 +276,8 @@ int obj_copy(const struct obj_copy_part *parts, size_t count, uint32_t flags);
 #define OBJ_PUT_REPLACE 16u     /* it takes the place of the object with its id, on all nodes */
 #define OBJ_PUT_IF_VERSION 64u  /* REPLACE, but only the version `if_version`; else OBJ_EEXISTS */
 #define OBJ_PUT_MISS_FAST 128u  /* for caches: fail at once, and wait for no leader or failed node */
+#define OBJ_PUT_NOT_DURABLE 256u /* a replace does not inherit OBJ_PUT_DURABLE */
+#define OBJ_PUT_KEEP_TTL 512u   /* a replace without `ttl_ms` expires when the old object would */
 /* These three describe every put, and change nothing. Listings mark kept objects with the first. */
 #define OBJ_PUT_KEEP 1u
 #define OBJ_PUT_EXCLUSIVE 4u
@@ -284,7 +286,7 @@ int obj_copy(const struct obj_copy_part *parts, size_t count, uint32_t flags);
 struct obj_put_options {
 	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
 	uint32_t flags;         /* OBJ_PUT_..., or 0 */
-	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1 */
+	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1, or inherited */
 	uint32_t reserved;      /* 0 */
 	uint64_t ttl_ms;        /* it is freed so long after its seal, at most 100 years; 0: never */
 	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
@@ -304,8 +306,8 @@ struct obj_put_options {
  * OBJ_EINVAL for an unknown flag, OBJ_PUT_CACHE with OBJ_PUT_KEEP, OBJ_PUT_DURABLE or more than one
  * replica, a value above its limit, an empty name, and a name whose id is not `id`.
  *
- * A put with replicas or OBJ_PUT_DURABLE succeeds only when all its copies are confirmed. If it
- * fails, it removes its own copies and no other put of that id. A node without storage refuses a
+ * A put with replicas or OBJ_PUT_DURABLE takes effect only when all its copies are confirmed, so
+ * nobody sees one that fails. A node without storage refuses a
  * durable put with OBJ_EUNAVAILABLE, and holds no replica of one.
  *
  * During a put with OBJ_PUT_REPLACE, readers on all nodes get the old object or the new one, and
@@ -313,6 +315,10 @@ struct obj_put_options {
  * its copies, and nobody sees it before. A replace that fails has stored nothing; if its outcome is
  * unknown, it takes effect wholly or not at all. See obj_delete() for the exceptions. It excludes
  * OBJ_PUT_EXCLUSIVE. OBJ_PUT_IF_VERSION fails with OBJ_ELOST if the object is lost.
+ *
+ * A replace inherits the old object's replicas, durability and scope, unless the options name them:
+ * by `replicas` above 0, by OBJ_PUT_DURABLE or OBJ_PUT_NOT_DURABLE, and by a `scope` that is not
+ * NULL. $OBJD_SCOPE applies only if the object does not exist.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
@@ -745,8 +751,7 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  * When it returns 0 the delete is final, also if objd is killed or nodes restart: nobody gets the
  * object, on any node of the cluster, and its id can be created again. It waits for the nodes that
  * have the object, up to 11 s for a silent one, and for the disk if the object was in storage.
- * OBJ_EUNAVAILABLE: the object is gone on this node, but other nodes or storage may have it. Repeat
- * the delete.
+ * OBJ_EUNAVAILABLE: the cluster or the disk did not answer in time. Repeat the delete.
  *
  * objd frees a kept object only for a delete or a replace, at the end of its TTL, or with its
  * scope, and one of several exclusive puts succeeds. These promises have five exceptions:

@@ -169,10 +169,10 @@ class Id {
 
 // See struct obj_put_options.
 struct PutOptions {
-  uint32_t flags = 0;  // OBJ_PUT_...
-  uint32_t replicas = 1;
+  uint32_t flags = 0;                  // OBJ_PUT_...
+  uint32_t replicas = 0;               // 0: one, or what a replace inherits
   std::chrono::milliseconds ttl{0};    // 0: none
-  std::optional<std::string> scope{};  // not set: $OBJD_SCOPE; empty: none
+  std::optional<std::string> scope{};  // not set: inherited, or $OBJD_SCOPE; empty: none
   std::string metadata{};              // any bytes
   Timeout timeout = kDefaultPutTimeout;
   std::optional<uint64_t> if_version{};  // set: it replaces only that version; 0: no object

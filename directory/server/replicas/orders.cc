@@ -26,14 +26,12 @@ void Orders::place(Job& job, Constraints& constraints, size_t wanted, Action act
     const uint64_t bytes = is_new && !put.is_at(node) ? put.bytes : 0;
     state_.members.at(node).promised_bytes += bytes;
     job.orders.push_back({node, 0, action, bytes});
-    const bool names_source = action == Action::kKeepForPut && is_new;
-    send(job, job.orders.back(), names_source ? put.source : std::nullopt);
+    send(job, job.orders.back());
     constraints.chosen.push_back(node);
   }
 }
 
-void Orders::send(const Job& job, SentOrder& order,
-                  const std::optional<directory::PutSource>& source) {
+void Orders::send(const Job& job, SentOrder& order) {
   order.number = ++state_.last_number;
   order.done_ns = kForeverNs;
   Terms terms = job.terms;
@@ -42,9 +40,8 @@ void Orders::send(const Job& job, SentOrder& order,
       terms.must_keep && std::ranges::any_of(job.waiters, [&](const Waiter& each) {
         return each.number == job.served && state_.members.at(each.node).state.is_stopping;
       });
-  state_.host.send(
-      order.node, Order{job.id, job.origin, order.number, order.action, job.surplus_stamp_ns, terms,
-                        order.promised_bytes, source, is_urgent});
+  state_.host.send(order.node, Order{job.id, job.origin, order.number, order.action,
+                                     job.surplus_stamp_ns, terms, order.promised_bytes, is_urgent});
 }
 
 void Orders::end_promise(SentOrder& order) {

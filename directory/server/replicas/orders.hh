@@ -16,8 +16,7 @@ class Orders {
   explicit Orders(ReconcilerState& state) : state_(state) {}
 
   void place(Job& job, Constraints& constraints, size_t wanted, Action action);
-  void send(const Job& job, SentOrder& order,
-            const std::optional<directory::PutSource>& source = {});
+  void send(const Job& job, SentOrder& order);
   void end_promise(SentOrder& order);
   // Forgets the matching orders, and cancels those that are not done.
   template <class Matches>

@@ -343,15 +343,6 @@ void Reconciler::schedule(Job& job, bool has_wrong_count) {
 
 // ---- reports ------------------------------------------------------------------------------------
 
-NodeId Reconciler::writer_of(const ObjectId& id, uint32_t origin) const {
-  const auto job = state_.jobs.find(id);
-  if (job == state_.jobs.end()) return kNoNode;
-  for (const Waiter& waiter : job->second.waiters) {
-    if (waiter.is_put() && waiter.request.origin == origin) return waiter.node;
-  }
-  return kNoNode;
-}
-
 std::vector<ObjectId> Reconciler::ordered_to_keep(NodeId node) const {
   const auto keeps = [node](const SentOrder& order) {
     return order.node == node && order.action != Action::kRelease;

@@ -63,8 +63,6 @@ class Reconciler {
     const auto found = state_.jobs.find(id);
     return found == state_.jobs.end() ? std::vector<NodeId>() : ordered_nodes(found->second);
   }
-  // The node whose call awaits the replicas of that put, or kNoNode.
-  [[nodiscard]] NodeId writer_of(const ObjectId& id, uint32_t origin) const;
   // The ids of which the node was told to keep a copy.
   std::vector<ObjectId> ordered_to_keep(NodeId node) const;
   // When bytes of a stopping node have last reached another node, or 0.

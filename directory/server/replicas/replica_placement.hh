@@ -34,7 +34,6 @@ struct PutView {
   bool is_durable = false;
   bool has_uncounted = false;  // a node that is not admitted yet has a copy too
   bool is_replacing = false;   // and published
-  std::optional<directory::PutSource> source{};
 
   // Whether the reconciler hears of its copies, and keeps their number.
   bool is_managed() const { return replicas > 1 || is_durable; }

@@ -93,7 +93,9 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
       continue;
     }
     (copy.role == CopyRole::kPrimary ? put.primaries : put.secondaries).push_back(node.node);
-    if (!put.source && copy.state == CopyState::kSealed) put.source = {located.shape, {node, copy}};
+  }
+  for (const NodeId node : publishers_(id)) {
+    if (!has_node(put.primaries, node)) put.primaries.push_back(node);
   }
   return put;
 }

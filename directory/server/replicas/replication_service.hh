@@ -35,6 +35,10 @@ class ReplicationService : public DirectoryService,
 
   // Call it before the first message.
   void set_staging(Staging staging) { staging_ = std::move(staging); }
+  // `find` returns the nodes that are about to report their copies of the id's put.
+  void set_publishers(std::function<std::vector<NodeId>(const ObjectId&)> find) {
+    publishers_ = std::move(find);
+  }
   replication::Reconciler& reconciler() { return reconciler_; }
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
@@ -65,6 +69,7 @@ class ReplicationService : public DirectoryService,
   NodeChannel& channel_;
   replication::Reconciler reconciler_;
   Staging staging_;
+  std::function<std::vector<NodeId>(const ObjectId&)> publishers_;
   std::pair<NodeId, uint64_t> last_stop_{};  // the last member that began to stop, and when
   bool do_several_stop_ = false;             // another one had begun just before it
   std::optional<bool> expects_nodes_;        // in this step

@@ -298,12 +298,6 @@ bool DirectoryState::is_querying(NodeId id) const {
   return node != nullptr && node->is_querying;
 }
 
-bool DirectoryState::has_reported_put(const ObjectId& id, NodeId except) {
-  return holdings_.has_put(id, [except](NodeId holder, Version /*put*/, const Copy& copy) {
-    return holder != except && copy.role == CopyRole::kPrimary;
-  });
-}
-
 std::vector<NodeId> DirectoryState::subscribers_of(const ObjectId& id) {
   std::vector<NodeId> subscribers;
   holdings_.for_each_subscriber(id, [&](PeerId peer) {

@@ -122,7 +122,7 @@ class DirectoryState {
   // What is known comes as events before this returns. kLimit.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
-  // Hides the copies that the tombstone covers, and orders them deleted. DeleteCoordinator does the
+  // Hides the copies that the tombstone covers, and orders them deleted. WriteService does the
   // rest. See Holdings::free() for `asker` and the result.
   uint32_t delete_up_to(const Tombstone& tombstone, std::optional<PeerId> asker = std::nullopt);
   // Tells only the observers.
@@ -177,8 +177,6 @@ class DirectoryState {
     const NodeEntry* const node = nodes_.find(id);
     return node != nullptr && node->stage == NodeStage::kComplete;
   }
-  // Whether a node other than `except` has a primary copy of the id.
-  bool has_reported_put(const ObjectId& id, NodeId except = kNoNode);
   // The nodes that subscribe to the id's locations.
   std::vector<NodeId> subscribers_of(const ObjectId& id);
   NodeAnswer node(NodeId id) const;

@@ -108,7 +108,8 @@ bool Holdings::confirms(const CopyReport& report, uint64_t hash) {
   if (number == 0 || turns_.find(report.id) != nullptr) return false;
   ObjectRecord& record = objects_[number];
   settle(record);
-  const bool is_shown = Copies::shows_any(record) && record.shape() == report.shape;
+  const bool is_shown =
+      Copies::shows_any(record) && record.shape() == report.shape && is_vouched_for(record);
   erase_if_unused(number);
   return is_shown;
 }
@@ -206,7 +207,7 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
   if (has_rival && on_rivals_) on_rivals_(record.id);
 
   CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
-  was_freed = was_freed || removals_.covers(holder.node, holder.is_writer, report.id, report.shape);
+  was_freed = was_freed || removals_.covers(holder.node, report.id, report.shape);
   if (was_freed) {
     entry.generation_and_flags |= CopyEntry::kFreeing;
   } else if (is_leading_ && must_give_way(holder, report, record)) {
@@ -233,18 +234,13 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
 // the nodes of a release that granted nothing have stored two puts, and the other came first.
 bool Holdings::must_give_way(const Holder& holder, const CopyReport& report, ObjectRecord& record) {
   const ObjectShape& put = report.shape;
-  if (const Turns::Turn* const turn = turns_.find(report.id))
+  if (const Turns::Turn* const turn = turns_.find(report.id); turn != nullptr && !turn->removes())
     return turn->node != holder.node && put.version <= turn->put.version;
   bool is_taken = false;
   copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& other) {
     if (entry.freeing() || other.origin == put.origin || replaces(put, other.version) ||
         replaces(other, put.version)) {
       return;
-    }
-    // A put that awaits its replicas may yet fail, which would leave neither. So it fails now.
-    if (writer_of_open_put_ && report.copy.role == CopyRole::kPrimary && put.attributes.is_kept()) {
-      if (const NodeId writer = writer_of_open_put_(report.id, other.origin))
-        return on_give_way_(writer, {report.id, other.version});
     }
     const bool is_in_use = prefers_present_ && entry.is_kept() && other.attributes.is_kept() &&
                            members_.is_present(tenures_.node(entry.tenure).node);
@@ -341,7 +337,8 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   tenures_.discount(entry);
   if (was_shown && entry.is_kept() && missing_ != nullptr) {
     if (cause == ChangeCause::kRetired) missing_->on_retiring(record.id, shape, gone.node.node);
-    if (cause == ChangeCause::kReport && gone.copy.role == CopyRole::kPrimary)
+    if (cause == ChangeCause::kReport && gone.copy.role == CopyRole::kPrimary &&
+        !is_removing(record.id))
       missing_->on_withdrawn(record.id, shape, gone.node.node);
   }
   if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
@@ -396,7 +393,8 @@ void Holdings::settle(ObjectRecord& record) {
 }
 
 void Holdings::erase_if_unused(uint32_t number) {
-  if (!objects_[number].in_use()) objects_.erase(number);
+  // A listing goes by the numbers of the records, so one stays through a replace.
+  if (!objects_[number].in_use() && !is_removing(objects_[number].id)) objects_.erase(number);
 }
 
 void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
@@ -446,10 +444,6 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
     mark(entry, CopyEntry::kFreeing);
     order_free(record, entry, shape, asker);
   });
-  // A subscriber may be pulling the object.
-  subscriptions_.for_each(record, [&](PeerId peer) {
-    if (peer != asker) listener_.on_free(peer, {.tombstone = tombstone});
-  });
   if (hides_shown) {
     copies_.replace_freed_first(record);
     if (was_broadcast) tell_copies_to_all(record);
@@ -487,10 +481,34 @@ Located Holdings::describe(const ObjectId& id) {
   return located;
 }
 
+Located Holdings::describe_listed(const ObjectId& id) {
+  Located located = describe(id);
+  const Turns::Turn* const turn = located.copies.empty() ? turns_.find(id) : nullptr;
+  return turn != nullptr && turn->removes() ? turn->before : located;
+}
+
+// A record on shared storage outlives its writer's membership.
+bool Holdings::vouches(const Location& copy) const {
+  const Members::Entry* const member = members_.find(copy.node.node);
+  return member == nullptr || member->are_copies_known || member->stage >= MemberStage::kClearing ||
+         (copy.copy.state == CopyState::kShared && member->record.lease_ms == 0);
+}
+
+bool Holdings::is_vouched_for(ObjectRecord& record) {
+  if (rebuild_ != Rebuild::kAnyId || !is_leading_) return true;
+  bool is_vouched = false;
+  copies_.for_each_shown(
+      record, [&](const CopyEntry& entry) { is_vouched = is_vouched || vouches(location(entry)); });
+  return is_vouched;
+}
+
 uint32_t Holdings::list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
   uint32_t number = std::max(cursor, 1U);
   for (; number < objects_.end() && count_max > 0; number++, count_max--) {
-    if (objects_[number].has_copies()) ids.push_back(objects_[number].id);
+    if (objects_[number].has_copies() ||
+        (is_removing(objects_[number].id) &&
+         objects_.find(objects_[number].id, objects_.hash_of(objects_[number].id)) == number))
+      ids.push_back(objects_[number].id);
   }
   return number < objects_.end() ? number : 0;
 }
@@ -499,7 +517,7 @@ void Holdings::answer(const ObjectId& id, uint32_t number, Answer& answer) {
   if (number != 0) {
     ObjectRecord& record = objects_[number];
     settle(record);
-    if (Copies::shows_any(record)) return show_copies(record, answer);
+    if (Copies::shows_any(record) && is_vouched_for(record)) return show_copies(record, answer);
     erase_if_unused(number);
   }
   answer.status = may_miss(id) ? LookupStatus::kRetry : LookupStatus::kUnknown;
@@ -544,7 +562,7 @@ bool Holdings::hold_spare(const Holder& holder, const CopyReport& report, Object
   });
   if (listed < kListedMin || !is_kept || broadcasts_.is_large(record.data_bytes) ||
       report.shape != record.shape() || own_copy(record, holder).found ||
-      removals_.covers(holder.node, false, report.id, report.shape)) {
+      removals_.covers(holder.node, report.id, report.shape)) {
     return false;
   }
   const CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
@@ -621,7 +639,7 @@ void Holdings::tell_outranked(ObjectRecord& record, const Located& put) {
   for (const Location& copy : put.copies) {
     const LocationChange change{
         .id = record.id, .kind = ChangeKind::kRemoved, .shape = put.shape, .location = copy};
-    subscriptions_.for_each(record, [&](PeerId peer) { listener_.on_change(peer, change); });
+    subscriptions_.for_each(record, [&](PeerId peer) { tell(peer, change); });
     tell_hidden(record.id, put.shape, copy);
     if (!put.shape.attributes) continue;
     for (ObjectObserver* const observer : observers_) {
@@ -673,7 +691,7 @@ void Holdings::tell_postponed(ObjectRecord& record) {
     });
     if (is_reused) continue;
     subscriptions_.for_each(record, [&](PeerId peer) {
-      listener_.on_change(peer, change);
+      tell(peer, change);
       work_++;
     });
   }
@@ -703,7 +721,7 @@ void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape
   if (is_postponing_ && kind == ChangeKind::kRemoved) return postponed_.push_back(change);
   const bool is_broadcast = is_large && tell_broadcast(record, change);
   subscriptions_.for_each(record, [&](PeerId peer) {
-    if (!is_broadcast || nodes_.find_by_peer(peer) == nullptr) listener_.on_change(peer, change);
+    if (!is_broadcast || nodes_.find_by_peer(peer) == nullptr) tell(peer, change);
     work_++;
   });
 }
@@ -735,6 +753,7 @@ bool Holdings::start_broadcast(ObjectRecord& record) {
 }
 
 bool Holdings::start_tree(ObjectRecord& record, size_t subscribers_min) {
+  if (is_removing(record.id)) return false;
   std::vector<Broadcasts::Subscriber> subscribers;
   subscriptions_.for_each(record, [&](PeerId peer) {
     const NodeEntry* const node = nodes_.find_by_peer(peer);
@@ -789,16 +808,41 @@ void Holdings::set_leading(bool is_leading) {
   if (lacks_primaries_) records_to_sweep_ = objects_.end();
 }
 
+void Holdings::begin_turn(const ObjectId& id, Turns::Turn turn, uint64_t now_ns) {
+  const bool removes = turn.removes();
+  if (removes && turns_.find(id) != nullptr) turns_.end(id);
+  turns_.begin(id, std::move(turn), now_ns);
+  const uint32_t number = removes ? objects_.find(id, objects_.hash_of(id)) : 0;
+  if (number == 0) return;
+  if (broadcasts_.is_large(objects_[number].data_bytes)) broadcasts_.end(id);
+  for (uint32_t watch = objects_[number].watches; watch != 0; watch = subscriptions_[watch].next) {
+    if (subscriptions_.is_live(watch)) subscriptions_.owe_snapshot(watch);
+  }
+}
+
 void Holdings::end_turn(const ObjectId& id) {
-  turns_.end(id);
-  if (subscriptions_.snapshots_owed() == 0) return;
+  const Turns::Turn turn = turns_.end(id);
+  if (subscriptions_.snapshots_owed() == 0 && !turn.removes()) return;
   const uint32_t number = objects_.find(id, objects_.hash_of(id));
   if (number == 0) return;
-  settle(objects_[number]);
-  for (uint32_t watch = objects_[number].watches; watch != 0; watch = subscriptions_[watch].next) {
-    if (subscriptions_[watch].owes_snapshot && subscriptions_.is_live(watch) && !may_miss(id))
-      give_snapshot(watch, true);
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  for (uint32_t watch = record.watches; watch != 0; watch = subscriptions_[watch].next) {
+    if (subscriptions_[watch].owes_snapshot && subscriptions_.is_live(watch) &&
+        (turn.removes() || !may_miss(id))) {
+      give_snapshot(watch, !may_miss(id));
+    }
   }
+  // Listings have shown that put until now.
+  if (!Copies::shows_any(record) && turn.removes() && turn.before.shape.attributes) {
+    const LocationChange gone{.id = id,
+                              .kind = ChangeKind::kRemoved,
+                              .shape = turn.before.shape,
+                              .location = turn.before.copies.front()};
+    for (ObjectObserver* const observer : observers_)
+      observer->on_copy_changed(gone, ChangeCause::kDelete);
+  }
+  erase_if_unused(number);
 }
 
 void Holdings::set_rebuild(Rebuild rebuild) {
@@ -856,6 +900,7 @@ void Holdings::give_snapshot(uint32_t watch, bool complete) {
 }
 
 void Holdings::tell_copies(PeerId peer, ObjectRecord& record, bool complete) {
+  if (is_removing(record.id)) return;
   uint32_t left = 0;
   copies_.for_each_shown(record, [&](const CopyEntry&) { left++; });
   work_ += 1 + left;

@@ -84,6 +84,13 @@ class Holdings {
 
   // The copies that a subscriber would hear of; none if the id is unknown.
   Located describe(const ObjectId& id);
+  // The same for a listing, in which a put stays until its removal has ended.
+  Located describe_listed(const ObjectId& id);
+  // A new leader's table may show copies that were revoked. False: no holder has told it otherwise.
+  bool is_vouched_for(const Located& located) const {
+    return rebuild_ != Rebuild::kAnyId || !is_leading_ || located.copies.empty() ||
+           std::ranges::any_of(located.copies, std::bind_front(&Holdings::vouches, this));
+  }
   // Appends the ids of up to `count_max` table entries from `cursor` on, which is 0 at first.
   // Returns the next cursor, or 0 at the end. An id that stays all the while is listed once.
   uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const;
@@ -112,9 +119,8 @@ class Holdings {
   }
   Broadcasts& broadcasts() { return broadcasts_; }
 
-  // Hides the copies that the tombstone covers, and orders their holders and the id's subscribers
-  // to delete them. A dead node's record on shared storage is for `asker` to delete. Returns the
-  // number of copies that the tombstone covers.
+  // Hides the copies that the tombstone covers, and orders their holders to delete them. A dead
+  // node's record on shared storage is for `asker` to delete. Returns the number of those copies.
   uint32_t free(const Tombstone& tombstone, std::optional<PeerId> asker);
   // Calls visit(holder, version, copy) for each copy that is not being freed, whether shown or not.
   template <class Visit>
@@ -158,10 +164,6 @@ class Holdings {
   void set_on_give_way(std::function<void(NodeId holder, const PutName&)> tell) {
     on_give_way_ = std::move(tell);
   }
-  // `find` returns the node whose call still awaits the replicas of that put, or kNoNode.
-  void set_open_puts(std::function<NodeId(const ObjectId&, uint32_t origin)> find) {
-    writer_of_open_put_ = std::move(find);
-  }
   // Makes each copy of a put give way that a newer one hides.
   void make_hidden_give_way(const ObjectId& id);
   // A put that a present member has keeps its name, also against a newer one. True at first.
@@ -169,7 +171,10 @@ class Holdings {
 
   Turns& turns() { return turns_; }
   const Turns& turns() const { return turns_; }
-  // Subscribers that have come during the turn get their snapshot. REQUIRES: the id has a turn.
+  // It takes the place of a turn that the id has. If it removes puts, subscribers hear nothing
+  // more.
+  void begin_turn(const ObjectId& id, Turns::Turn turn, uint64_t now_ns);
+  // Subscribers that have missed anything get their snapshot. REQUIRES: the id has a turn.
   void end_turn(const ObjectId& id);
   // For the puts of all open turns, and one more.
   bool has_room() const { return objects() + turns_.size() < objects_max_; }
@@ -265,6 +270,15 @@ class Holdings {
   bool knows_all_of(const ObjectId& id) const {
     return !may_miss(id) && turns_.find(id) == nullptr;
   }
+  bool is_removing(const ObjectId& id) const {
+    const Turns::Turn* const turn = turns_.find(id);
+    return turn != nullptr && turn->removes();
+  }
+  bool vouches(const Location& copy) const;
+  bool is_vouched_for(ObjectRecord& record);
+  void tell(PeerId subscriber, const LocationChange& change) {
+    if (!is_removing(change.id)) listener_.on_change(subscriber, change);
+  }
   bool is_held_by_returning(const ObjectId& id) const;
   void drop_spare(const ObjectRecord& record, NodeId node);
   void list_one_spare(ObjectRecord& record, Copies::Position leaving);
@@ -333,9 +347,8 @@ class Holdings {
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   MissingPuts* missing_ = nullptr;
-  std::function<void(const ObjectId&)> on_rivals_;                       // may be empty
-  std::function<void(NodeId, const PutName&)> on_give_way_;              // the same
-  std::function<NodeId(const ObjectId&, uint32_t)> writer_of_open_put_;  // the same
+  std::function<void(const ObjectId&)> on_rivals_;           // may be empty
+  std::function<void(NodeId, const PutName&)> on_give_way_;  // the same
 
   Rebuild rebuild_ = Rebuild::kAnyId;
   bool is_leading_ = true;

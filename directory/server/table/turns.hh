@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/table/turns.hh -- the names that the leader has granted to a put, and whose
-// reports it has yet to get. Pure. See docs/internals/puts.md.
+// directory/server/table/turns.hh -- the names whose answers wait for a write. Pure. See
+// docs/internals/writes.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -12,6 +13,7 @@
 #include "base/containers/flat_map.hh"
 #include "base/containers/seeded_id_hash.hh"
 #include "directory/location.hh"
+#include "directory/location_answer.hh"
 
 namespace obj::directory {
 
@@ -19,9 +21,15 @@ namespace obj::directory {
 class Turns {
  public:
   struct Turn {
-    NodeId node = kNoNode;
-    uint64_t batch = 0;  // a later grant has a greater number
-    ObjectShape put{};   // as it was claimed; its real version will be above this one
+    // The table may show a put that is gone, or none although the name has a value.
+    [[nodiscard]] bool removes() const { return is_replace || is_delete; }
+
+    NodeId node = kNoNode;  // that ends a short turn; kNoNode: the leader ends it
+    bool is_replace = false;
+    bool is_delete = false;
+    uint64_t batch = 0;  // a later turn has a greater number
+    ObjectShape put{};   // of a short turn, as it was claimed; its real version will be higher
+    Located before{};    // what the table showed
   };
   struct Batch {
     NodeId node = kNoNode;
@@ -48,10 +56,22 @@ class Turns {
     return ids;
   }
 
+  [[nodiscard]] std::vector<ObjectId> ids() const {
+    std::vector<ObjectId> ids;
+    for (const auto& [id, turn] : turns_) ids.push_back(id);
+    return ids;
+  }
+
   // Whoever must wait for the turns that are open now takes this number.
   [[nodiscard]] uint64_t last_batch() const { return last_batch_; }
   [[nodiscard]] bool have_ended(uint64_t batch) const {
     return batches_.empty() || batches_.begin()->first > batch;
+  }
+  // The same for the short turns of other nodes than this one.
+  [[nodiscard]] bool have_others_ended(uint64_t batch, NodeId node) const {
+    return std::all_of(batches_.begin(), batches_.upper_bound(batch), [node](const auto& each) {
+      return each.second.node == kNoNode || each.second.node == node;
+    });
   }
   // Null: no turn is open.
   [[nodiscard]] const Batch* oldest() const {
@@ -61,23 +81,21 @@ class Turns {
   // The turns that begin from now on belong to a new batch. They must all be of one node.
   void begin_batch() { last_batch_++; }
   // REQUIRES: the name has no open turn.
-  void begin(const ObjectId& id, NodeId node, ObjectShape put, uint64_t now_ns) {
-    turns_.try_emplace(id, Turn{node, last_batch_, std::move(put)});
+  void begin(const ObjectId& id, Turn turn, uint64_t now_ns) {
+    const NodeId node = turn.node;
+    turn.batch = last_batch_;
+    turns_.try_emplace(id, std::move(turn));
     Batch& batch = batches_.try_emplace(batches_.end(), last_batch_, node, now_ns)->second;
     if (batch.open++ == 0) batches_of_[node]++;
   }
   // REQUIRES: it has one.
-  void end(const ObjectId& id) {
-    const auto batch = batches_.find(extract(turns_, id).value_or(Turn()).batch);
-    if (--batch->second.open > 0) return;
-    const NodeId node = batch->second.node;
-    if (--batches_of_.at(node) == 0) extract(batches_of_, node);
+  Turn end(const ObjectId& id) {
+    Turn turn = extract(turns_, id).value_or(Turn());
+    const auto batch = batches_.find(turn.batch);
+    if (--batch->second.open > 0) return turn;
+    if (--batches_of_.at(turn.node) == 0) extract(batches_of_, turn.node);
     batches_.erase(batch);
-  }
-  void clear() {
-    turns_.clear();
-    batches_.clear();
-    batches_of_.clear();
+    return turn;
   }
 
  private:

@@ -9,11 +9,10 @@ namespace obj::directory {
 void Removals::on_epoch() {
   recent_.clear();
   removed_.clear();
-  latest_.clear();
   forgotten_ns_ = 0;
   cursors_.clear();
   owed_.clear();
-  owed_count_ = last_change_ = last_logged_ = trimmed_before_ = 0;
+  owed_count_ = last_logged_ = trimmed_before_ = 0;
   for (const auto& [member, tombstone, number] :
        decisions_.load<Record>(DecisionTable::kRemovals)) {
     owed_[member][{tombstone.id, tombstone.from}] = {tombstone, number};
@@ -22,20 +21,12 @@ void Removals::on_epoch() {
   }
 }
 
-bool Removals::is_owed(const ObjectId& id) const {
-  return std::ranges::any_of(owed_, [&](const auto& each) {
-    const auto first = each.second.lower_bound({id, 0});
-    return first != each.second.end() && first->first.first == id;
-  });
-}
-
 bool Removals::is_recent(const ObjectId& id, const ObjectShape& put) const {
   return removed_.contains(Tombstone::of_put(id, put.version, put.origin)) ||
          removed_.contains(Tombstone::of_put(id, put.version));
 }
 
-bool Removals::owes(NodeId holder, bool is_record, const ObjectId& id,
-                    const ObjectShape& put) const {
+bool Removals::owes(NodeId holder, const ObjectId& id, const ObjectShape& put) const {
   const auto cursor = cursors_.find(holder);
   const auto has_covering = [&](NodeId member, Version named) {
     const auto owed = owed_.find(member);
@@ -47,7 +38,7 @@ bool Removals::owes(NodeId holder, bool is_record, const ObjectId& id,
     return is_owing && tombstone.covers(put.version, put.origin);
   };
   return has_covering(holder, put.version) || has_covering(kNoNode, put.version) ||
-         (is_record && (has_covering(holder, 0) || has_covering(kNoNode, 0)));
+         has_covering(holder, 0) || has_covering(kNoNode, 0);
 }
 
 // ---- in memory ----------------------------------------------------------------------------------
@@ -55,22 +46,7 @@ bool Removals::owes(NodeId holder, bool is_record, const ObjectId& id,
 void Removals::remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns) {
   if (recent_.size() == kRecentMax) forget_oldest();
   recent_.push_back({tombstone, asker, ++last_number_, now_ns});
-  if (tombstone.names_put()) {
-    removed_[tombstone]++;
-  } else {
-    recent_.back().earlier = std::exchange(latest_[tombstone.id], last_number_);
-  }
-}
-
-bool Removals::was_removed(const ObjectId& id, const ObjectShape& put) const {
-  const auto latest = latest_.find(id);
-  uint64_t number = latest == latest_.end() ? 0 : latest->second;
-  while (number != 0 && number >= recent_.front().number) {
-    const Recent& each = recent_[number - recent_.front().number];
-    if (each.tombstone.covers(put.version, put.origin)) return true;
-    number = each.earlier;
-  }
-  return is_recent(id, put);
+  if (tombstone.names_put()) removed_[tombstone]++;
 }
 
 void Removals::forget_before(uint64_t time_ns) {
@@ -80,9 +56,6 @@ void Removals::forget_before(uint64_t time_ns) {
 void Removals::forget_oldest() {
   const Tombstone& oldest = recent_.front().tombstone;
   if (oldest.names_put() && --removed_.at(oldest) == 0) extract(removed_, oldest);
-  if (!oldest.names_put() && latest_.at(oldest.id) == recent_.front().number) {
-    extract(latest_, oldest.id);
-  }
   forgotten_ns_ = recent_.front().decided_ns;
   recent_.pop_front();
 }
@@ -108,8 +81,8 @@ uint64_t Removals::store(NodeId member, const Tombstone& tombstone, uint64_t num
   if (tombstone.names_put() && !tombstone.is_staged && tombstone != debt.tombstone) {
     debt.tombstone = Tombstone::of_put(tombstone.id, tombstone.version);  // which covers both
   }
-  return last_change_ = decisions_.put(DecisionTable::kRemovals, key_of(member, tombstone),
-                                       Record{member, debt.tombstone, debt.number});
+  return decisions_.put(DecisionTable::kRemovals, key_of(member, tombstone),
+                        Record{member, debt.tombstone, debt.number});
 }
 
 uint64_t Removals::settle(NodeId member, const Tombstone& tombstone) {

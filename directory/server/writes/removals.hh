@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/writes/removals.hh -- what the leader remembers of deletes: the latest ones in
-// memory, and those that members owe in the decision store. See docs/internals/deletes.md.
+// memory, and those that members owe in the decision store. See docs/internals/writes.md.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,6 @@ class Removals {
     NodeId asker = kNoNode;
     uint64_t number = 0;
     uint64_t decided_ns = 0;
-    uint64_t earlier = 0;  // if it names no put: the number of the last such one of its id
   };
   struct Debt {
     Tombstone tombstone;
@@ -40,25 +39,19 @@ class Removals {
   using Owed = std::map<std::pair<ObjectId, Version>, Debt>;
 
   Removals(Decisions& decisions, uint64_t seed)
-      : decisions_(decisions),
-        removed_(0, PutHash{SeededIdHash{seed}}),
-        latest_(0, SeededIdHash{seed}) {}
+      : decisions_(decisions), removed_(0, PutHash{SeededIdHash{seed}}) {}
 
   // Forgets everything, and loads what the epoch has found.
   void on_epoch();
 
-  // The copy is of a put that was removed. `is_record`: it lies on shared storage, where others
-  // can read it without `holder`.
-  bool covers(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const {
-    return (!removed_.empty() && is_recent(id, put)) ||
-           (!owed_.empty() && owes(holder, is_record, id, put));
+  // The copy is of a put that was removed.
+  bool covers(NodeId holder, const ObjectId& id, const ObjectShape& put) const {
+    return (!removed_.empty() && is_recent(id, put)) || (!owed_.empty() && owes(holder, id, put));
   }
 
   void remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns);
   void forget_before(uint64_t time_ns);
   const std::deque<Recent>& recent() const { return recent_; }
-  // One of them covers the put.
-  bool was_removed(const ObjectId& id, const ObjectShape& put) const;
   uint64_t last_number() const { return last_number_; }
   // The time of the latest removal that has been dropped from recent(), or 0 if none has.
   uint64_t forgotten_ns() const { return forgotten_ns_; }
@@ -69,10 +62,6 @@ class Removals {
   uint64_t settle(NodeId member, const Tombstone& tombstone);
   void settle_all(NodeId member);
   const std::map<NodeId, Owed>& owed() const { return owed_; }
-  // Some member owes a removal of the id.
-  bool is_owed(const ObjectId& id) const;
-  // The last change that owe() has returned in this epoch.
-  uint64_t last_change() const { return last_change_; }
   size_t owed_count() const { return owed_count_; }
   // The member whose write-off would erase the most, or kNoNode if nobody owes anything.
   NodeId greatest_debtor() const;
@@ -106,18 +95,16 @@ class Removals {
   static ObjectId key_of(NodeId member, const Tombstone& tombstone);
   uint64_t store(NodeId member, const Tombstone& tombstone, uint64_t number);
   bool is_recent(const ObjectId& id, const ObjectShape& put) const;
-  bool owes(NodeId holder, bool is_record, const ObjectId& id, const ObjectShape& put) const;
+  bool owes(NodeId holder, const ObjectId& id, const ObjectShape& put) const;
   void forget_oldest();
 
   Decisions& decisions_;
   std::deque<Recent> recent_;
-  FlatMap<Tombstone, uint32_t, PutHash> removed_;     // how often recent_ names each put
-  FlatMap<ObjectId, uint64_t, SeededIdHash> latest_;  // the number of its last one that names none
+  FlatMap<Tombstone, uint32_t, PutHash> removed_;  // how often recent_ names each put
   uint64_t last_number_ = 0;
   uint64_t forgotten_ns_ = 0;
   std::map<NodeId, Owed> owed_;  // none is empty
   size_t owed_count_ = 0;
-  uint64_t last_change_ = 0;
   std::map<NodeId, uint64_t> cursors_;
   uint64_t last_logged_ = 0;
   uint64_t trimmed_before_ = 0;

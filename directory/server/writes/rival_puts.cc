@@ -7,8 +7,8 @@
 
 namespace obj::directory {
 
-RivalPuts::RivalPuts(DirectoryState& state, DeleteCoordinator& deletes)
-    : state_(state), deletes_(deletes) {
+RivalPuts::RivalPuts(DirectoryState& state, MemberService& members)
+    : state_(state), members_(members) {
   state_.holdings().set_on_rivals([this](const ObjectId& id) {
     if (ids_.insert(id).second) due_.push_back({id, state_.now_ns() + kCheckEveryNs});
   });
@@ -34,12 +34,16 @@ bool RivalPuts::examine(const ObjectId& id) {
       id, [&](const ObjectShape& put, const Location& /*location*/) { puts.push_back(put); });
   if (std::ranges::all_of(puts, [&](const ObjectShape& put) { return put == puts.front(); }))
     return false;
-  if (!state_.is_leading()) return true;
+  if (!state_.is_leading() || state_.holdings().turns().find(id) != nullptr) return true;
   std::ranges::stable_sort(puts, std::greater(), &ObjectShape::version);
   const auto replace = std::ranges::find_if(
       puts, [&](const ObjectShape& put) { return replaces(put, puts.back().version); });
   if (replace != puts.end()) {
-    deletes_.remove_older({id, replace->version});
+    const Tombstone older = Tombstone::of_older({id, replace->version});
+    state_.holdings().for_each_put(id, [&](NodeId holder, Version put, const Copy& /*copy*/) {
+      if (older.covers(put) && !state_.members().is_present(holder)) members_.owe(holder, older);
+    });
+    state_.delete_up_to(older);
   } else {
     state_.holdings().make_hidden_give_way(id);
   }

@@ -10,19 +10,19 @@
 
 #include "base/containers/seeded_id_hash.hh"
 #include "directory/server/table/directory_state.hh"
-#include "directory/server/writes/delete_coordinator.hh"
+#include "directory/server/member_service.hh"
 
 namespace obj::directory {
 
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class RivalPuts {
  public:
-  RivalPuts(DirectoryState& state, DeleteCoordinator& deletes);
+  RivalPuts(DirectoryState& state, MemberService& members);
 
   void step();
 
  private:
-  // A writer normally asks for the removal well within this time, so it is not ordered twice.
+  // The reports of one write's holders normally arrive well within this time.
   static constexpr uint64_t kCheckEveryNs = 200'000'000;
   static constexpr size_t kSlice = 1024;
 
@@ -34,7 +34,7 @@ class RivalPuts {
   bool examine(const ObjectId& id);
 
   DirectoryState& state_;
-  DeleteCoordinator& deletes_;
+  MemberService& members_;
   std::unordered_set<ObjectId, SeededIdHash> ids_{16, SeededIdHash::random()};
   std::deque<Due> due_;  // one for each of them, the earliest first
 };

@@ -85,8 +85,9 @@ def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
 
 def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None = None,
          cache: bool = False, scope: str | None = None, ttl: float | None = None,
-         exclusive: bool = False, replicas: int = 1, durable: bool = False, replace: bool = False,
-         miss_fast: bool = False, if_version: int | None = None) -> Batch | DeviceBatch:
+         exclusive: bool = False, replicas: int | None = None, durable: bool | None = None,
+         replace: bool = False, miss_fast: bool = False,
+         if_version: int | None = None) -> Batch | DeviceBatch:
     given = keep, cache, scope, ttl, exclusive, replicas, durable, replace, miss_fast, if_version
     options = PutOptions(None, *given)
     keys = []

@@ -52,6 +52,7 @@ FolderWriter::FolderWriter(Session session, const PutOptions& options, const Glo
 
 PutOptions FolderWriter::options_for(const StoredFile& old) const {
   PutOptions each = options_;
+  each.inherits = false;  // the scope of a file is that of its parts
   each.object = old.object;
   each.name = name_in(old.object);
   // A comparison would wait for the silent node, and fail once that is lost.

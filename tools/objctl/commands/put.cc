@@ -12,6 +12,7 @@
 #include <cmath>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 
@@ -37,6 +38,7 @@ Outcome<void> put_input(ObjectWriter& writer, PutOptions options, const ObjectNa
   if ((options.replace || options.if_version) &&
       writer.files().probe(object).data_bytes == sizeof(FileManifest)) {
     OBJ_TRY(old, writer.files().find(object));
+    if (old.has_parts()) options.inherits = false;  // its scope ends with it
     if (old.has_parts() && !options.if_version) options.if_version = old.version;
   }
   const auto copy = [&](std::span<std::byte> data) {
@@ -143,7 +145,7 @@ uint64_t size_bytes_max(const Session& session) {
 }
 
 int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
-  const uint32_t transfers = options.replicas - 1 + (options.durable ? 1 : 0);
+  const uint32_t transfers = std::max(options.replicas, 1U) - 1 + (options.durable ? 1 : 0);
   const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * transfers;
   return static_cast<int32_t>(std::min<uint64_t>(kPutTimeoutMs + copy_ms, INT32_MAX));
 }
@@ -158,6 +160,11 @@ obj_put_options library_options(const PutOptions& options) {
   how.ttl_ms = static_cast<uint64_t>(std::ceil(options.ttl_s * 1000));
   if (!options.name.empty()) how.name = options.name.c_str();
   if (!options.scope.empty()) how.scope = options.scope.c_str();
+  if (options.inherits) return how;
+  how.replicas = std::max(how.replicas, 1U);
+  if (!options.durable) how.flags |= OBJ_PUT_NOT_DURABLE;
+  if (how.scope == nullptr) how.scope = std::getenv("OBJD_SCOPE");
+  if (how.scope == nullptr) how.scope = "";
   return how;
 }
 
@@ -176,6 +183,8 @@ void add_put_options(CLI::App& app, PutOptions& options) {
       ->type_name("N");
   app.add_flag("--durable", options.durable, "Return when each replica is in storage");
   app.add_flag("--replace", options.replace, "Take the place of the object with this id");
+  app.add_flag("!--no-inherit", options.inherits,
+               "Do not take over the old object's replicas, durability and scope");
   // These describe every put, so the help leaves them out.
   app.add_flag("--keep", options.says_keep)->group("");
   app.add_flag("--exclusive", options.says_exclusive)->group("");

@@ -20,11 +20,12 @@ struct PutOptions {
   std::string name{};   // to store with the object; empty: none
   std::string scope{};  // empty: $OBJD_SCOPE, if that is set
   bool cache = false;
-  uint32_t replicas = 1;
+  uint32_t replicas = 0;  // 0: one, or what a replace inherits
   bool durable = false;
   double ttl_s = 0;  // 0: none
   bool replace = false;
   std::optional<uint64_t> if_version{};  // 0: there must be no object
+  bool inherits = true;                  // a replace takes over what the options do not name
   bool removes_others = false;           // --delete
   // Every put is kept and exclusive, so these two can only contradict other options.
   bool says_keep = false;

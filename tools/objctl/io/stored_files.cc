@@ -188,7 +188,8 @@ Outcome<void> StoredFiles::remove(StoredFile file) const {
   const std::string name(name_in(file.object));
   file.manifest.state = FileManifest::State::kRemoved;
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = OBJ_PUT_IF_VERSION;
+  how.flags = OBJ_PUT_IF_VERSION | OBJ_PUT_NOT_DURABLE;
+  how.replicas = 1;
   how.if_version = file.version;
   how.name = name.c_str();
   how.scope = file.scope.c_str();
@@ -224,7 +225,8 @@ Outcome<void> StoredFiles::unlink_plain(std::span<const StoredFile> files) const
   FileManifest removed{.state = FileManifest::State::kRemoved};
   const iovec data{&removed, sizeof removed};
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = OBJ_PUT_IF_VERSION;
+  how.flags = OBJ_PUT_IF_VERSION | OBJ_PUT_NOT_DURABLE;
+  how.replicas = 1;
   how.scope = scope.c_str();
   std::vector options(files.size(), how);
   std::vector<obj_put_entry> entries;
