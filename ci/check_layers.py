@@ -21,19 +21,20 @@ NODE = ["base", "store", "client/session", "directory", "fabric", "spill"]
 FLOORS = {
     "state": ["base"],
     "services": ["members", "scope", "storage", "serve", "session", "network", "journal"],
-    "requests": ["get", "put", "delete", "ranges", "lookup", "replicas"],
+    "requests": ["get", "put", "write", "ranges", "lookup", "replicas"],
     "wiring": ["wiring"],
     "daemon": ["*", "restart", "status"],
 }
 # The includes of node/ that point to a higher floor all the same.
 UPWARD = {
-    "base/local_puts.hh": ["put/staged_puts.hh", "storage/storage.hh"],
+    "base/local_puts.hh": ["write/staged_puts.hh", "storage/storage.hh"],
     "base/local_tombstones.hh": ["storage/storage.hh"],
     "base/node_parts.cc": ["put/scoped_puts.hh", "replicas/replication.hh", "scope/lifetimes.hh"],
     "base/node_parts.hh": ["storage/storage.hh"],
-    "members/membership.cc": ["delete/object_deleter.hh"],
-    "members/return_review.cc": ["delete/object_deleter.hh", "get/get_service.hh"],
-    "scope/lifetimes.cc": ["delete/delete_agent.hh", "delete/object_deleter.hh"],
+    "members/membership.cc": ["write/object_deleter.hh"],
+    "members/return_review.cc": ["write/object_deleter.hh", "write/write_link.hh",
+                                 "get/get_service.hh"],
+    "scope/lifetimes.cc": ["write/object_deleter.hh", "write/writes.hh"],
     "session/loss_sockets.hh": ["get/loss_watch.hh"],
 }
 TOOLS = ["base", "tools/*"]

@@ -48,12 +48,8 @@ class Call:
     @property
     def is_refused(self):
         """Other errors leave open what became of the call."""
-        return self.error in {"ExistsError", "UnavailableError", "StoreFullError"}
-
-    @property
-    def was_never_sealed(self) -> bool:
-        """A put with replicas or a record is sealed before they are made, and may then fail."""
-        return self.is_refused and self.replicas == 1 and not self.options.get("durable")
+        return not self.is_unknown and self.error in {"ExistsError", "UnavailableError",
+                                                      "StoreFullError"}
 
     @property
     def replicas(self):
@@ -104,7 +100,7 @@ ONE_WINNER = "at most one put of a name wins"
 SOME_WINNER = "a put loses only to another put"
 NO_LOSER = "a put that has lost is never read"
 NO_LOST_STEP = "a counter loses no step"
-REPLACED = "nothing replaced is read again"
+ORDER = "calls are linearizable"
 UNSEEN = "a failed replace is never seen"
 NO_GAP = "a replaced name always has a value"
 AGREED = "all nodes agree on the last replace"
@@ -150,9 +146,27 @@ class Promises:
                 found += self.check_bytes(call) or [*self.check_kept(call),
                                                     *self.check_not_deleted(call),
                                                     *self.check_no_loser(call)]
-        return found + [*self.check_steps(), *self.check_agreement()]
+        return found + [*self.check_order(), *self.check_steps(), *self.check_agreement()]
 
     # ---- the promises
+
+    def check_order(self) -> Iterator[Violation]:
+        """Each value is written once, so a write and its reads follow each other in any order that
+        explains them. There is none if two such groups must each precede the other."""
+        for name, groups in self.groups().items():
+            spans = sorted(((min(map(self.acts_until, group)),
+                             max(call.begin for call in group), group) for group in groups),
+                           key=lambda span: span[0])
+            lasting = []  # they have a call that begins after the first end of the next group
+            for first_end, last_begin, group in spans:
+                lasting = [span for span in lasting if span[1] > first_end]
+                for other_end, _, other in lasting:
+                    if other_end < last_begin and not (self.may_return(other[0], group[0])
+                                                       or self.may_return(group[0], other[0])):
+                        last = max(other, key=lambda call: call.begin)
+                        yield Violation(ORDER, name,
+                                        f"{last}\n    of {other[0]}\n    after {group[0]}")
+                lasting.append((first_end, last_begin, group))
 
     def check_steps(self):
         steps = {}
@@ -169,8 +183,6 @@ class Promises:
             yield from self.check_no_gap(get)
         elif put.error and not put.is_unknown:
             yield Violation(UNSEEN, get.name, f"{get}\n    of {put}")
-        elif (later := self.successor(put)) and later.end < get.begin:
-            yield Violation(REPLACED, get.name, f"{get}\n    after {later}")
 
     def check_no_gap(self, get):
         """A node that is cut off, or whose leader has lost the holders, knows no better."""
@@ -223,7 +235,7 @@ class Promises:
 
     def check_no_loser(self, get: Call) -> Iterator[Violation]:
         put = self.by_number.get(get.read)
-        if put and put.was_never_sealed:
+        if put and put.is_refused:
             yield Violation(NO_LOSER, get.name, f"{get}\n    of {put}")
 
     def check_one_winner(self, later):
@@ -238,7 +250,7 @@ class Promises:
                     yield Violation(ONE_WINNER, later.name, f"{later}\n    after {earlier}")
 
     def check_some_winner(self, loser: Call) -> Iterator[Violation]:
-        if not any(put is not loser and put.begin < loser.end and not put.was_never_sealed
+        if not any(put is not loser and put.begin < loser.end and not put.is_refused
                    and not self.removal_before(put, loser) for put in self.puts[loser.name]):
             yield Violation(SOME_WINNER, loser.name, f"{loser}")
 
@@ -264,6 +276,29 @@ class Promises:
         return len(lost) + self.kills(old, call.end) >= old.replicas
 
     # ---- facts
+
+    def groups(self) -> dict[str, list[list[Call]]]:
+        """By name: each write with its reads, and each read that has found nothing."""
+        reads = collections.defaultdict(list)
+        for call in self.history.calls:
+            if call.is_ok and call.read is not None:
+                reads[call.read].append(call)
+        groups = collections.defaultdict(list)
+        for call in self.history.calls:
+            if call.kind in {"put", "replace", "delete"}:
+                if call.is_ok or reads[call.number]:
+                    groups[call.name].append([call, *reads[call.number]])
+            elif call.error == "NotFoundError" and call.kind in {"get", "audit"}:
+                groups[call.name].append([call])
+        return groups
+
+    def may_return(self, old: Call, call: Call) -> bool:
+        """Whether the value of `old` may be read again after that call has taken effect."""
+        if old.kind not in {"put", "replace"} or call.kind == "delete":
+            return False
+        if call.kind == "replace":
+            return call.is_unknown and self.may_have_died(call, self.acts_until(call))
+        return self.exception_4(old, call)
 
     def must_exist(self, put, time):
         return not (self.is_requested(put, time) or self.may_have_died(put, time) or any(
@@ -293,8 +328,8 @@ class Promises:
                    for removal in self.removals_of(put))
 
     def acts_until(self, write):
-        """A delete or replace without success may take effect until the cluster has recovered."""
-        if write.is_ok:
+        """A write without success may take effect until the cluster has recovered."""
+        if write.is_ok or write.kind in {"get", "audit"}:
             return write.end
         return min((time for time in self.history.recoveries if time > write.end), default=NEVER)
 
@@ -313,11 +348,7 @@ class Promises:
 
     def denies(self, get: Call, put: Call) -> bool:
         """Whether the get says that the name has no put or another one, without an exception."""
-        if get.read is None:
-            return get.error in NO_OBJECT and not self.exception_4(put, get)
-        # A put is read while it awaits its replicas, and may have the name by exception 4.
-        other = self.by_number[get.read]
-        return not (get.begin < other.end and self.exception_4(put, other))
+        return get.read is not None or (get.error in NO_OBJECT and not self.exception_4(put, get))
 
     def killed(self, begin, end):
         return {node for since, until, node in self.history.kills if since < end and begin < until}

@@ -544,10 +544,15 @@ def plant_lost_step(run, name):
             store.put(name, step.options["count"], replace=True)))
 
 
-def plant_idle_replace(run, name):
-    run.auditors[0].replace(name, replicas=2)
-    run.auditors[1].call(Call("replace", 1, name), lambda *_: None)
-    run.auditors[2].get(name, timeout=2)
+def plant_new_then_old(run: Run, name: str) -> None:
+    """Both reads overlap the replace, so each is right by itself."""
+    old = run.auditors[0].replace(name, replicas=2)
+
+    def replace(store: objd.Store, call: Call) -> None:
+        for number in call.number, old.number:
+            store.put(name, value_of(number), replace=True)
+            run.auditors[2].get(name, timeout=2)
+    run.auditors[1].call(Call("replace", 1, name), replace)
 
 
 def plant_seen_failure(run, name):
@@ -600,7 +605,7 @@ def test_the_checks(site):
               chaos_promises.SOME_WINNER: plant_no_winner,
               chaos_promises.NO_LOSER: plant_read_loser,
               chaos_promises.NO_LOST_STEP: plant_lost_step,
-              chaos_promises.REPLACED: plant_idle_replace,
+              chaos_promises.ORDER: plant_new_then_old,
               chaos_promises.UNSEEN: plant_seen_failure, chaos_promises.NO_GAP: plant_gap,
               chaos_promises.AGREED: plant_disagreement,
               NO_CRASH: plant_crash, SERVICE: plant_outage}

@@ -42,7 +42,7 @@ test('python/kernels', package_python,
   suite: 'python', timeout: 400)
 
 # The clients of these tests of the cluster use the package.
-foreach name : ['leases', 'ports', 'puts', 'secrets', 'stops']
+foreach name : ['leases', 'ports', 'puts', 'secrets', 'stops', 'writes']
   test('cluster/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files('../cluster' / name + '_test.py')],

@@ -129,7 +129,7 @@ def test_a_rank_holds_depth_pieces_and_names_the_slowest_reader(nodes):
         assert [next(slow).get()[0] for _ in range(3)] == [0, 1, 2]
         stream.put(large(4))
         stream.put(large(5))
-        assert count_named(nodes[0], "/step/") == 4
+        wait_until(lambda: count_named(nodes[0], "/step/") == 4)
     assert [piece[0] for piece, in read(slow)] == [3, 4, 5]
 
 

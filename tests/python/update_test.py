@@ -126,7 +126,7 @@ def test_a_refusal_has_a_known_outcome(store, call):
         assert caught.value.outcome_unknown is False
 
 
-def test_deletes_and_scope_ends_without_a_leader_are_unknown(nodes):
+def test_without_a_leader_deletes_fail_cleanly_and_a_scopes_end_is_unknown(nodes):
     leader, store = nodes
     scope = store.scope("job")
     leader.close()
@@ -135,5 +135,6 @@ def test_deletes_and_scope_ends_without_a_leader_are_unknown(nodes):
         lambda: asyncio.run(store.aio.delete("d")), scope.end)]
     for each in calls:
         each.join(2 * support.DEADLINE)  # they wait 30 s for a leader
-    for error in [each.result() for each in calls]:
-        assert isinstance(error, objd.UnavailableError) and error.outcome_unknown
+    errors = [each.result() for each in calls]
+    assert all(isinstance(error, objd.UnavailableError) for error in errors)
+    assert [error.outcome_unknown for error in errors] == [False, False, False, True]

@@ -152,6 +152,22 @@ class Restarts(jobs.JobTest):
         self.assertEqual(self.outputs([new, second]), [RESUMED] * 2)
         self.end(new, second)
 
+    def test_a_record_that_is_being_replaced_outlives_the_directorys_host(self):
+        first, second = self.crashed_job("host1", "host2")
+        done = self.folder / "done"
+        self.start_worker(first, "sleep 600", 0, 2, port=2)
+        self.start_worker(second, f"""step=1
+            while echo $step | objctl put --no-progress --timeout 0 --replace --replicas 2 \\
+                --name record - > /dev/null 2>&1; do echo $step >> {done}; step=$((step + 1)); done
+            exit 1""", 1, 2, port=2)
+        wait_until(lambda: done.exists() and len(done.read_text().split()) > 20)
+        self.lose("host1")
+        self.assertIn("status 1\n", self.outputs([second])[0])
+        last = int(done.read_text().split()[-1])
+        self.assertIn(self.attempt([second], "get record", port=3)[0],
+                      [f"{step}\nstatus 0\n" for step in (last, last + 1)])
+        self.end(second)
+
     def test_a_new_directory_takes_puts_without_a_wait_for_the_lost_host(self):
         self.options = f"{SMALL} --set node_loss_timeout_s=600"
         _, second = self.crashed_job("host1", "host2")
