@@ -123,9 +123,10 @@ bool MissingObjects::is_freed(const ObjectShape& put) const {
 // A frozen daemon frees nothing, and its clients read on until its lease ends.
 bool MissingObjects::is_freed_at(NodeId holder, const ObjectShape& put) const {
   if (!is_freed(put)) return false;
-  const Members& members = state_.members();
+  const auto known = holders_.find(holder);
   return has_ended(put) || put.attributes.is_cache() || is_heard(holder) ||
-         !members.is_member(holder) || members.is_absent(holder);
+         !state_.members().is_member(holder) || state_.is_lost(holder) ||
+         (known != holders_.end() && known->second.is_overdue);
 }
 
 const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
@@ -160,8 +161,19 @@ void MissingObjects::step(std::vector<ObjectId>& changed) {
   if (entries_.empty()) state_.holdings().observe_plain_objects(nullptr);
   // Waiters hear of a put that was held back before they hear that the other one is gone.
   if (!released_.empty()) return;
-  changed.insert(changed.end(), changed_.begin(), changed_.end());
+  // A name that is being replaced is not absent, so that news waits for the end of the turn.
+  held_back_.insert(held_back_.end(), changed_.begin(), changed_.end());
   changed_.clear();
+  std::erase_if(held_back_, [&](const ObjectId& id) {
+    if (is_being_removed(id)) return false;
+    changed.push_back(id);
+    return true;
+  });
+}
+
+bool MissingObjects::is_being_removed(const ObjectId& id) const {
+  const Turns::Turn* const turn = state_.holdings().turns().find(id);
+  return turn != nullptr && turn->removes();
 }
 
 // Other nodes may drop their copies of an object that is not kept, so these do not end its entry.

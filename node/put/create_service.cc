@@ -155,7 +155,11 @@ CreateTicket CreateService::ticket_of(RequestId request) {
 }
 
 void CreateService::on_admission(const CreateOutcome& outcome, uint64_t /*now_ns*/) {
-  answer(pending_.extract(outcome.ticket.tag).mapped(), outcome);
+  const Pending create = std::move(pending_.extract(outcome.ticket.tag).mapped());
+  // The create that it has met may have been aborted since.
+  if (!outcome.result && outcome.result.error().code == ErrorCode::kExists)
+    return wait(create, Pending::Wait::kRival);
+  answer(create, outcome);
 }
 
 void CreateService::answer(const Pending& create, const CreateOutcome& outcome) {

@@ -239,6 +239,8 @@ bool Handover::adopt_store(const Inheritance& inheritance, Storage* storage, boo
     const bool is_staged = object.state == kUnsealed && object.creator == kStagedSession;
     if (is_unsealed && (is_staged ? is_alone : sessions_.peek(object.creator) == nullptr))
       return true;
+    // A start finds its record, and goes on with that as after a crash.
+    if (is_staged && object.attributes.is_durable()) return true;
     if (!adoption.add(object)) return false;
     if (is_staged)
       core_.parts().staged.add({object.slot, object.generation}, object.version, object.origin);

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/write/write_link.hh"
+#include "node/write/writes.hh"
 #include "node/write/object_deleter.hh"
 
 namespace obj {

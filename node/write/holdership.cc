@@ -38,7 +38,7 @@ void Holdership::on_new_connection() {
 void Holdership::on_listed() {
   if (std::exchange(has_listed_, true)) return;
   if (parts_.tombstones->has_pending_removals()) tell_unsynced();
-  for (const auto& [write, is_delete] : decided_) resume(write, is_delete);
+  for (const auto& [write, is_delete] : std::map(decided_)) resume(write, is_delete);
 }
 
 // ---- decided writes -----------------------------------------------------------------------------
@@ -49,6 +49,13 @@ void Holdership::decide(const PutName& write, bool is_delete) {
   if (!is_held) return;
   decided_[write] = is_delete;
   parts_.writes->on_decided(write);
+}
+
+// A start withholds all records, and this put's must stay so until its write is granted.
+void Holdership::adopt(const PutName& write, bool is_delete) {
+  decided_[write] = is_delete;
+  if (!is_delete && parts_.staged.find(write) == nullptr)
+    parts_.cluster->membership.review().hide(write);
 }
 
 // A crash must not bring the old record back after the new value was read. If storage and the
@@ -123,7 +130,7 @@ void Holdership::resume(const PutName& write, bool is_delete) {
   } else if (record) {
     claim = {.id = write.id, .attributes = record->attributes};
   } else if (!is_delete) {
-    return;
+    return drop(write);
   }
   if (claim.attributes.is_replacing()) claim.kind = Kind::kReplace;
   link_.send(writes::Resume{claim, write.version});
@@ -135,11 +142,9 @@ void Holdership::drop(const PutName& write) {
   parts_.writes->on_dropped(write);
 }
 
-// A start withholds all records, and this one must stay so until its write is granted.
 void Holdership::take_committed(const PutName& put) {
-  if (parts_.staged.find(put) == nullptr && !parts_.puts.withheld(put.id, put.version)) return;
-  decided_[put] = false;
-  if (parts_.staged.find(put) == nullptr) parts_.cluster->membership.review().hide(put);
+  if (parts_.staged.find(put) != nullptr || parts_.puts.withheld(put.id, put.version))
+    adopt(put, false);
 }
 
 // ---- orders -------------------------------------------------------------------------------------

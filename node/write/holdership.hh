@@ -38,7 +38,7 @@ class Holdership {
   // The value is true for a delete.
   [[nodiscard]] const std::map<PutName, bool>& decided() const { return decided_; }
   // The predecessor has left this write.
-  void adopt(const PutName& write, bool is_delete) { decided_[write] = is_delete; }
+  void adopt(const PutName& write, bool is_delete);
   // A removal has taken the staged put.
   void on_dropped(const PutName& put) { decided_.erase(put); }
 

@@ -159,8 +159,7 @@ TEST(Free, spares_a_later_put) {
   directory.subscribe(9, 5);
   directory.take_told();
   EXPECT_EQ(directory.free(5), 1U);
-  const Ordered to_subscriber{9, {Tombstone::of_put(id_of(5), kShape.version)}};
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), to_subscriber})) << "9 may be pulling it";
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
   EXPECT_TRUE(directory.take_told().empty());
   EXPECT_EQ(directory.holders(5), Holders{2});
 }

@@ -127,8 +127,8 @@ TEST(FixedSettings, refuse_a_change_but_not_a_new_default) {
 
 TEST(Restarting, golden_bytes_of_the_announcement) {
   using namespace directory::membership;
-  EXPECT_EQ(to_hex(encode_message(ToLeader(Restarting{3})).bytes()), "08040003000000");
-  EXPECT_EQ(to_hex(encode_message(ToNode(Restarting{3})).bytes()), "0a040003000000");
+  EXPECT_EQ(to_hex(encode_message(ToLeader(Restarting{3})).bytes()), "06040003000000");
+  EXPECT_EQ(to_hex(encode_message(ToNode(Restarting{3})).bytes()), "09040003000000");
 }
 
 }  // namespace

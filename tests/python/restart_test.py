@@ -196,10 +196,10 @@ def test_a_put_that_cannot_end_refuses_the_restart(cluster):
     daemon = cluster.add()
     with objd.connect(daemon.socket) as store:
         put = Background(lambda: store.put("a", 1, replicas=2, timeout=None))
-        wait_until(lambda: "a" in store)
+        wait_until(lambda: "event=put_waits_without_timeout" in daemon.log())
         assert "a put of pid" in daemon.call("restart").stderr
         store.delete("a")
-        put.result()
+        assert isinstance(put.result(), objd.UnavailableError)
         daemon.restart()
 
 

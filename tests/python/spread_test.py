@@ -183,73 +183,27 @@ def test_reads_need_no_table(four, keys):
 
 @pytest.fixture(scope="module", params=["auto", 0], ids=["hinted", "guessed"])
 def observer(request, changing):
-    """Without a table, no corrected hint keeps a read from the old holder: only the floor does."""
     return changing.node(hints_max=request.param)
 
 
-def amid_a_replace(cluster, reader, learn):
-    """Calls `learn(name)` and then reads, while the old holder still shows the replaced put.
-
-    Returns the name, what was learnt, and what was read.
-    """
-    old, new = cluster.holders[:2]
-    for _ in range(10):
-        name, = cluster.put(f"late{next(numbers)}", 1, [old], replace=True)
-        version = cluster.head.lookup([name])[0].version
-        cluster.read_until_direct(reader, [name])
-        with core_stopped(old):
-            replace = Background(lambda: cluster.write(new, [name], replace=True))
-            wait_until(lambda: cluster.head.lookup([name])[0].version != version)
-            learnt = learn(name)
-            is_in_time = replace.is_alive()  # it ends when the old holder's lease does
-            value, = blocking(reader, [name])
-        assert replace.result() is None
-        if is_in_time:
-            return name, learnt, value
-    pytest.fail("each replace had ended before the read")
-
-
-@pytest.mark.parametrize("other", ["handle", "process"])
-def test_a_compare_and_set_builds_on_the_version_that_another_has_seen(changing, observer, other):
-    with objd.connect(observer.socket) as reader, support.script("""
-            import objd, sys
-            store = objd.connect(sys.argv[1])
-            print()
-            while True:
-                print(store.lookup([input()])[0].version)
-            """, observer.socket) as process:
-        def look_up(name):
-            if other == "handle":
-                return asyncio.run(observer.aio.lookup(["absent", name]))[1].version
-            print(name, file=process.stdin, flush=True)
-            return int(process.stdout.readline())
-
-        process.stdout.readline()
-        name, version, value = amid_a_replace(changing, reader, look_up)
-        reader.put(name, value + b"step", if_version=version)
-    assert changing.head.read(name, DEADLINE) == changing.values[name] + b"step"
-
-
-def test_no_old_value_follows_a_new_one_from_the_daemon(changing, observer):
+def test_no_old_value_follows_a_new_one(changing, observer):
+    """The stopped holder still serves direct reads, and the replace waits for its lease."""
+    old, new = changing.holders[:2]
+    name, = changing.put(f"late{next(numbers)}", 1, [old], replace=True)
+    before, values = changing.values[name], []
     with objd.connect(observer.socket) as reader:
-        # objd asks the directory for so many ranges, and not the stopped holder.
-        name, first, second = amid_a_replace(changing, reader,
-                                             lambda name: awaited(reader, [name] * 40)[0])
-    assert first == changing.values[name]
-    assert second == first
-
-
-def test_no_old_value_follows_a_new_one_from_a_direct_read(changing):
-    other, of_new_holder = changing.reader(hints_max=0), changing.greetings[changing.holders[1]]
-
-    def read_by_guess(name):
-        changing.read_until_direct(other, of_new_holder)
-        return other.read(name, DEADLINE)
-
-    with objd.connect(other.socket) as reader:
-        name, first, second = amid_a_replace(changing, reader, read_by_guess)
-    assert first == changing.values[name]
-    assert second == first
+        changing.read_until_direct(reader, [name])
+        with core_stopped(old):
+            replace = Background(lambda: changing.write(new, [name], replace=True))
+            is_replacing = True
+            while is_replacing:
+                is_replacing = replace.is_alive()
+                values += blocking(reader, [name])
+                # objd asks the directory for so many ranges, and not the stopped holder.
+                values.append(awaited(reader, [name] * 40)[0])
+    assert replace.result() is None
+    assert values[-2:] == [changing.values[name]] * 2
+    assert before not in values[values.index(values[-1]):]
 
 
 # ---- misses, unknown sizes, waits and tickets

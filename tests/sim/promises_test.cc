@@ -19,8 +19,7 @@ using session::Outcome;
 using Broken = std::set<std::string>;
 
 constexpr Time kSecond = 1'000 * kMs;
-constexpr const char* kOrder = "writes are linearizable";
-constexpr const char* kAgreement = "all nodes agree on the last write";
+constexpr const char* kOrder = "calls are linearizable";
 constexpr const char* kReplaced = "nothing replaced is read again";
 constexpr const char* kDeleted = "nothing deleted is read again";
 constexpr const char* kAbsent = "a kept object is not absent";
@@ -171,30 +170,32 @@ TEST_F(Checker, lets_concurrent_writes_take_either_order_but_only_one) {
   final_get(&first);
   EXPECT_EQ(broken(), Broken{});
   final_get(&second, 3);
-  EXPECT_EQ(broken(), Broken{kAgreement});
+  EXPECT_EQ(broken(), Broken{kOrder});
 }
 
-TEST_F(Checker, lets_a_read_give_the_old_value_only_until_the_replace_returns) {
+TEST_F(Checker, lets_a_read_give_the_old_value_only_until_the_new_one_was_read) {
   const Call& old = replace();
   Call& next = replace();
-  get(&next);
-  overlap(next, get(&old));
-  EXPECT_EQ(broken(), Broken{});
   get(&old);
-  EXPECT_EQ(broken(), Broken{kReplaced});
+  overlap(next, get(&next));
+  EXPECT_EQ(broken(), Broken{});
+  overlap(next, get(&old));
+  EXPECT_EQ(broken(), Broken{kOrder});
+  get(&old);
+  EXPECT_EQ(broken(), (Broken{kOrder, kReplaced}));
 }
 
 TEST_F(Checker, rejects_a_gap_during_a_replace) {
   replace();
   Call& next = replace();
   overlap(next, get(nullptr));
-  EXPECT_EQ(broken(), Broken{kAbsent});
+  EXPECT_EQ(broken(), (Broken{kAbsent, kOrder}));
 }
 
 TEST_F(Checker, rejects_a_read_of_a_replace_that_fails_later) {
   Call& next = failed(replace());
   overlap(next, get(&next));
-  EXPECT_EQ(broken(), Broken{"a failed replace is never seen"});
+  EXPECT_EQ(broken(), (Broken{"a failed put is never seen", kOrder}));
 }
 
 TEST_F(Checker, rejects_a_failed_replace_that_frees_the_old_value) {
@@ -207,7 +208,6 @@ TEST_F(Checker, rejects_a_failed_replace_that_frees_the_old_value) {
 TEST_F(Checker, lets_an_unknown_write_take_effect_late) {
   const Call& old = replace();
   const Call& open = unknown(replace(2));
-  get(&open);
   get(&old);
   replace_if(&old);
   final_get(&open);
@@ -220,7 +220,7 @@ TEST_F(Checker, lets_an_unknown_write_have_no_effect_but_none_after_the_recovery
   final_get(&old);
   EXPECT_EQ(broken(), Broken{});
   final_get(&open);
-  EXPECT_EQ(broken(), Broken{kAgreement});
+  EXPECT_EQ(broken(), Broken{kOrder});
 }
 
 TEST_F(Checker, rejects_an_unknown_write_that_is_undone) {
@@ -229,7 +229,7 @@ TEST_F(Checker, rejects_an_unknown_write_that_is_undone) {
   failed(replace_if(&old), Outcome::kExists);
   EXPECT_EQ(broken(), Broken{});
   final_get(&old);
-  EXPECT_EQ(broken(), Broken{kAgreement});
+  EXPECT_EQ(broken(), Broken{kOrder});
 }
 
 TEST_F(Checker, lets_each_failed_delete_take_effect_once) {
@@ -256,7 +256,7 @@ TEST_F(Checker, rejects_the_loss_of_a_replicated_value_with_one_writer) {
   open.attributes.replicas = 2;
   kill_holder(open);
   final_get(nullptr);
-  EXPECT_EQ(broken(), (Broken{kAbsent, kAgreement}));
+  EXPECT_EQ(broken(), (Broken{kAbsent, kOrder}));
 }
 
 TEST_F(Checker, rejects_a_drain_that_leaves_an_only_copy) {
@@ -272,7 +272,7 @@ TEST_F(Checker, rejects_an_old_value_on_a_node_that_is_cut_off) {
   cut_off(3);
   replace();
   get(&old, 3);
-  EXPECT_EQ(broken(), Broken{kReplaced});
+  EXPECT_EQ(broken(), (Broken{kOrder, kReplaced}));
 }
 
 TEST_F(Checker, a_delete_removes_the_put_of_a_node_that_was_cut_off) {
@@ -316,7 +316,7 @@ TEST_F(Checker, exception_5_needs_a_wipe_while_the_holder_is_absent) {
   final_get(&old);
   EXPECT_EQ(broken(), Broken{});
   history.wipes = {after_the_return};
-  EXPECT_EQ(broken(), (Broken{kAgreement, kDeleted}));
+  EXPECT_EQ(broken(), (Broken{kOrder, kDeleted}));
 }
 
 TEST_F(Checker, a_stop_loses_a_put_only_without_a_chance_or_beside_a_rival) {
@@ -349,7 +349,7 @@ TEST_F(Checker, rejects_a_second_put_of_a_name) {
 TEST_F(Checker, rejects_the_refusal_of_a_name_that_has_never_existed) {
   add(Call::Kind::kPut, 1).outcome = Outcome::kUnavailable;
   add(Call::Kind::kPut, 1).outcome = Outcome::kExists;
-  EXPECT_EQ(broken(), Broken{"a refused put's name has existed"});
+  EXPECT_EQ(broken(), (Broken{"a refused put's name has existed", kOrder}));
 }
 
 }  // namespace

@@ -256,9 +256,11 @@ class RandomClients {
     // A step succeeds only on the put that it expects, so the test knows what it must inherit.
     if (call.expected && dice_.chance(50)) {
       const Attributes& old = site_.history.calls.at(*call.expected).attributes;
-      call.inherits = true;
-      call.attributes.replicas = old.replicas;
-      call.attributes.is_durable = old.is_durable;
+      call.inherits = !old.is_durable || shape_.has_storage(call.node);
+      if (call.inherits) {
+        call.attributes.replicas = old.replicas;
+        call.attributes.is_durable = old.is_durable;
+      }
     }
     names_[call.name].last_writer = call.node;
     site_.calls.put(call, kTimeoutMs, dice_.chance(80) ? 0 : dice_.below(5));

@@ -133,6 +133,20 @@ TEST_F(Syncs, ask_the_holder_of_a_dropped_record) {
 }
 
 // The next leader has not heard the fast node, and must still grant higher versions than it had.
+TEST_F(Syncs, hold_up_a_grant_until_a_jump_of_the_clock_is_stored) {
+  start_synced();
+  const uint32_t fast = kNodes + 1;
+  cluster.start_node(fast, {.clock_skew_ns = 3'600'000'000'000});
+  ASSERT_TRUE(cluster.settle());
+  cluster.run_ms(100);
+  cluster.decisions(0).commit_delay_ns = 500 * kMs;
+  node(fast).store.clock().observe(node(fast).store.clock().now() + 3'600'000'000'000);
+  const uint32_t tag = node(fast).begin_put(whole_id(1), {}, {});
+  cluster.run_ms(200);
+  EXPECT_FALSE(node(fast).store.find_sealed(whole_id(1)));
+  EXPECT_EQ(await(fast, tag), Outcome::kOk);
+}
+
 TEST_F(Syncs, leave_a_jump_of_the_clock_in_the_store) {
   start_synced();
   for (uint32_t number = 1; number <= kNodes; number++) node(number).freeze(true);

@@ -400,6 +400,27 @@ TEST(LeaderRestart, at_any_moment_of_a_delete_lets_it_finish) {
   restart_the_leader_at_each_step(std::nullopt);
 }
 
+// ---- a frozen holder ----------------------------------------------------------------------------
+
+// A frozen daemon frees nothing, so its clients read past the TTL until the lease ends.
+TEST(FrozenHolder, keeps_an_expired_name_from_being_absent_or_free) {
+  for (const bool is_put : {false, true}) {
+    Site site(1, false);
+    site.replace(1, 1, {.ttl_ms = 500});
+    site.cluster.run_ms(100);
+    site.node(1).freeze(true);
+    site.cluster.run_ms(3'000);
+    ASSERT_TRUE(site.node(1).hit(site.id, site.cluster.now_ns()));
+    if (is_put) {
+      const op::Create create{site.id, 8, 0, kTimeoutMs};
+      EXPECT_EQ(site.outcome(site.ask(2, create)), Outcome::kOk);
+    } else {
+      EXPECT_EQ(site.read(2), kAbsent);
+    }
+    EXPECT_FALSE(site.node(1).hit(site.id, site.cluster.now_ns())) << is_put;
+  }
+}
+
 // ---- the death of a holder ----------------------------------------------------------------------
 
 TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {

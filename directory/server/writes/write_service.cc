@@ -30,8 +30,11 @@ WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberServ
       rules_(state, members, missing),
       staging_(state, nodes, members, replicas,
                [this](const ObjectId& id) { due_.push_back(id); }) {
-  state_.holdings().set_on_give_way(
-      [this](NodeId holder, const PutName& put) { queues_.tell(holder, writes::GiveWay{put}); });
+  // The holder may not have a queue yet.
+  state_.holdings().set_on_give_way([&nodes](NodeId holder, const PutName& put) {
+    nodes.send(holder, Topic::kWrites,
+               encode_message(writes::ToNode(writes::GiveWay{put})).bytes());
+  });
   replicas.set_publishers([this](const ObjectId& id) {
     const Write* const write = find(id);
     return write != nullptr && write->stage == Write::Stage::kGranted ? write->awaited : Nodes();
