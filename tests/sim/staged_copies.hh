@@ -11,8 +11,8 @@
 namespace obj::sim {
 
 inline bool has_staged(WholeNode& node, const ObjectId& id) {
-  return std::ranges::contains(node.parts().puts.list(id), LocalPut::Hidden::kStaged,
-                               &LocalPut::hidden);
+  return std::ranges::count(node.parts().puts.list(id), LocalPut::Hidden::kStaged,
+                            &LocalPut::hidden) > 0;
 }
 
 // A put returns at its writer's grant. The other holders get theirs a moment later.

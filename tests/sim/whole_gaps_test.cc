@@ -114,6 +114,8 @@ TEST_F(WholeGaps, a_missing_object_that_has_expired_is_no_gap) {
   cluster_.run_ms(1500);
   EXPECT_EQ(page({.count_max = 99}).gaps, kGapMissing);
   cluster_.run_ms(700);
+  EXPECT_EQ(page({.count_max = 99}).gaps, kGapMissing) << "its holder's clients still read it";
+  cluster_.run_ms(10'000);
   EXPECT_EQ(page({.count_max = 99}).gaps, 0U);
 }
 

@@ -709,7 +709,8 @@ void WriteService::step(uint64_t now_ns) {
     Write* const write = find(id);
     write != nullptr ? advance(*write) : serve(id);
   }
-  std::erase_if(unreported_, [this](auto& each) { return settle(each.first, each.second); });
+  for (auto each = unreported_.begin(); each != unreported_.end();)
+    each = settle(each->first, each->second) ? unreported_.erase(each) : std::next(each);
 }
 
 // What waits for members, or for time, is looked at again in a tenth of the leader's time at most.
