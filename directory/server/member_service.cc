@@ -131,8 +131,10 @@ NodeId MemberService::silent_holder(const ObjectId& id) {
   state_.holdings().for_each_put(id,
                                  [&](NodeId node, Version, const Copy&) { nodes.push_back(node); });
   for (const auto& [node, held] : members_.holders_away(id)) nodes.push_back(node);
-  // A member that joins again fetches under its old lease.
-  for (const NodeId node : state_.subscribers_of(id)) nodes.push_back(node);
+  // A member that joins again fetches under its old lease, and reports that only in its list.
+  for (const auto& [node, entry] : members_.all()) {
+    if (entry.is_linked() && entry.stage < MemberStage::kClearing) nodes.push_back(node);
+  }
   const auto found = std::ranges::find_if(nodes, std::bind_front(&MemberService::is_silent, this));
   return found == nodes.end() ? kNoNode : *found;
 }
