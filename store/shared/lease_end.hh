@@ -39,15 +39,19 @@ class LeaseEnd {
 
  private:
   static constexpr uint64_t kWaived = 0;
+  static constexpr uint64_t kSecondNs = 1'000'000'000;
 
   static uint64_t read_ns(clockid_t clock) {
     timespec now;
     ::clock_gettime(clock, &now);
-    return (static_cast<uint64_t>(now.tv_sec) * 1'000'000'000) + static_cast<uint64_t>(now.tv_nsec);
+    return (static_cast<uint64_t>(now.tv_sec) * kSecondNs) + static_cast<uint64_t>(now.tv_nsec);
   }
   [[nodiscard, gnu::noinline]] bool is_before(uint64_t monotonic_ns) const {
-    return read_ns(CLOCK_MONOTONIC_COARSE) < monotonic_ns &&
-           read_ns(CLOCK_REALTIME_COARSE) < wall_ns_.load(std::memory_order_relaxed);
+    if (read_ns(CLOCK_MONOTONIC_COARSE) >= monotonic_ns) return false;
+    // time() costs half as much, and is exact enough until the lease's last second.
+    const uint64_t wall_ns = wall_ns_.load(std::memory_order_relaxed);
+    return (static_cast<uint64_t>(std::time(nullptr)) + 1) * kSecondNs <= wall_ns ||
+           read_ns(CLOCK_REALTIME_COARSE) < wall_ns;
   }
 
   std::atomic<uint64_t> monotonic_ns_;

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <functional>
 #include <new>
 
@@ -92,6 +93,23 @@ TEST(TableView, comes_back_from_a_chain_without_end) {
   EXPECT_FALSE(view.find_sealed(numbered_id(1)).has_value());
   const_cast<Slot&>(view.slot(slot)).next.store(kSlots + 1);
   EXPECT_FALSE(view.find_sealed(numbered_id(1)).has_value());
+}
+
+// The ends lie within a second of now, too, where the wall clock's whole seconds cannot decide.
+TEST(LeaseEnd, allows_reads_until_either_clock_has_passed_it) {
+  using namespace std::chrono;
+  const auto allows = [](milliseconds monotonic, milliseconds wall) {
+    const auto in_ns = [](auto time) {
+      return static_cast<uint64_t>(nanoseconds(time.time_since_epoch()).count());
+    };
+    LeaseEnd lease;
+    lease.set(in_ns(steady_clock::now() + monotonic), in_ns(system_clock::now() + wall));
+    return lease.allows_reads();
+  };
+  EXPECT_TRUE(allows(1h, 1h));
+  EXPECT_TRUE(allows(1h, 900ms) || allows(1h, 900ms));  // the process may be held up once
+  EXPECT_FALSE(allows(1h, -100ms));
+  EXPECT_FALSE(allows(-100ms, 1h));
 }
 
 }  // namespace
