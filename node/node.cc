@@ -390,7 +390,7 @@ std::expected<void, std::string> Node::start_cluster(const Inheritance* inherita
   buffers_.set_cards(cluster_->data_plane().open_destinations(*workers_));
   if (inheritance != nullptr) {
     adopt_guests(cluster_->objects().replication.host(), core_.store(), *inheritance);
-    adopt_lease(core_.parts(), *inheritance);
+    adopt_membership(core_.parts(), *inheritance);
   }
   hear_of_deletes(inheritance);
   return {};
@@ -653,7 +653,7 @@ void Node::close_for_handover(ManifestFile& out) {
   turn_cluster_until([&] { return *is_synced; });
   core_.store().mover().advance();  // while those who follow a move are there
   if (cluster_) save_guests(cluster_->objects().replication.host(), core_.store(), out);
-  if (cluster_) save_lease(core_.parts(), out);
+  if (cluster_) save_membership(core_.parts(), out);
   buffers_.set_cards(nullptr);
   cluster_.reset();
   // Any connection of this host could otherwise get one of the ports during the pause.

@@ -171,7 +171,7 @@ void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& o
   out.add(guests);
 }
 
-void save_lease(const NodeParts& parts, ManifestFile& out) {
+void save_membership(const NodeParts& parts, ManifestFile& out) {
   constexpr size_t kNodesMax = 8192;
   manifest::Lease lease{parts.own_lease.end()};
   for (const directory::NodeId node : parts.cluster->directory.absent()) {
@@ -183,7 +183,7 @@ void save_lease(const NodeParts& parts, ManifestFile& out) {
     out.add(manifest::Decided{write.id, write.version, is_delete});
 }
 
-void adopt_lease(NodeParts& parts, const Inheritance& inheritance) {
+void adopt_membership(NodeParts& parts, const Inheritance& inheritance) {
   for (const manifest::Lease& lease : inheritance.reader().all<manifest::Lease>()) {
     for (const directory::NodeId node : lease.absent)
       parts.cluster->directory.set_absent(node, true);

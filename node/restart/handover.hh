@@ -76,8 +76,9 @@ class Handover {
 void save_guests(const PoolHost& host, const ObjectStore& store, ManifestFile& out);
 // Call it before the first step of the cluster.
 void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance);
-// With the lease go the decided writes. REQUIRES of these two: the node has a cluster.
-void save_lease(const NodeParts& parts, ManifestFile& out);
-void adopt_lease(NodeParts& parts, const Inheritance& inheritance);
+// The lease, the absent members and the decided writes.
+// REQUIRES of these two: the node has a cluster.
+void save_membership(const NodeParts& parts, ManifestFile& out);
+void adopt_membership(NodeParts& parts, const Inheritance& inheritance);
 
 }  // namespace obj

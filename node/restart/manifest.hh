@@ -203,7 +203,8 @@ struct Addresses {
   static auto fields(auto& m) { return std::tie(m.node, m.directory); }
 };
 
-// A write that the successor must finish. The object of a put is among the staged ones.
+// A write that the successor must finish. A put is among the staged objects, or if it is durable
+// among the records in storage.
 struct Decided {
   ObjectId id{};
   Version version = 0;

@@ -90,7 +90,7 @@ class HotRestart {
     };
     WholeNode& successor = cluster.start_node(number, options);
     adopt_guests(successor.objects.replication.host(), successor.store, *inheritance);
-    adopt_lease(successor.parts(), *inheritance);
+    adopt_membership(successor.parts(), *inheritance);
     successor.serves_clients = false;
   }
 
@@ -128,7 +128,7 @@ class HotRestart {
     ManifestFile out;
     node.store.mover().advance();
     save_guests(node.objects.replication.host(), node.store, out);
-    save_lease(node.parts(), out);
+    save_membership(node.parts(), out);
     while (node.tier && node.tier->complete(SIZE_MAX) > 0) {  // as a tier does before it closes
     }
     const SavedStore store = Parts(node.table(), node.core()).handover.save_node(out);
