@@ -162,18 +162,19 @@ void MissingObjects::step(std::vector<ObjectId>& changed) {
   // Waiters hear of a put that was held back before they hear that the other one is gone.
   if (!released_.empty()) return;
   // A name that is being replaced is not absent, so that news waits for the end of the turn.
-  held_back_.insert(held_back_.end(), changed_.begin(), changed_.end());
+  const Turns& turns = state_.holdings().turns();
+  untold_.insert(untold_.end(), changed_.begin(), changed_.end());
   changed_.clear();
-  std::erase_if(held_back_, [&](const ObjectId& id) {
-    if (is_being_removed(id)) return false;
+  std::erase_if(untold_, [&](const ObjectId& id) {
+    if (turns.is_removing(id)) return false;
     changed.push_back(id);
     return true;
   });
 }
 
-bool MissingObjects::is_being_removed(const ObjectId& id) const {
-  const Turns::Turn* const turn = state_.holdings().turns().find(id);
-  return turn != nullptr && turn->removes();
+bool MissingObjects::may_tell_any() const {
+  const Turns& turns = state_.holdings().turns();
+  return !std::ranges::all_of(untold_, [&](const ObjectId& id) { return turns.is_removing(id); });
 }
 
 // Other nodes may drop their copies of an object that is not kept, so these do not end its entry.

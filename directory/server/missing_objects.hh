@@ -62,8 +62,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void step(std::vector<ObjectId>& changed);
   bool has_work() const {
     return !noted_.empty() || !released_.empty() || !changed_.empty() || is_behind_ ||
-           !std::ranges::all_of(held_back_,
-                                [this](const ObjectId& id) { return is_being_removed(id); });
+           (!untold_.empty() && may_tell_any());
   }
 
   // Returns null if the object is not missing. The entry is valid until the next call.
@@ -129,7 +128,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void examine(const ObjectId& id);
   void check_holders();
   bool is_heard(NodeId node) const;
-  [[nodiscard]] bool is_being_removed(const ObjectId& id) const;
+  [[nodiscard]] bool may_tell_any() const;
   [[nodiscard]] bool is_freed_at(NodeId holder, const ObjectShape& put) const;
   bool is_still_silent(NodeId node, const LastHolder& holder) const;
   bool has_silent_rival(const ObjectId& id, const ObjectShape& put) const;
@@ -165,7 +164,7 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   uint64_t stored_through_ = 0;  // a loss number
   bool is_behind_ = false;       // more waits are over
   std::vector<ObjectId> changed_;
-  std::vector<ObjectId> held_back_;  // changed in a turn that is still open
+  std::vector<ObjectId> untold_;  // changed in a turn that is still open
 };
 
 }  // namespace obj::directory

@@ -338,7 +338,7 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   if (was_shown && entry.is_kept() && missing_ != nullptr) {
     if (cause == ChangeCause::kRetired) missing_->on_retiring(record.id, shape, gone.node.node);
     if (cause == ChangeCause::kReport && gone.copy.role == CopyRole::kPrimary &&
-        !is_removing(record.id))
+        !turns_.is_removing(record.id))
       missing_->on_withdrawn(record.id, shape, gone.node.node);
   }
   if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
@@ -394,7 +394,8 @@ void Holdings::settle(ObjectRecord& record) {
 
 void Holdings::erase_if_unused(uint32_t number) {
   // A listing goes by the numbers of the records, so one stays through a replace.
-  if (!objects_[number].in_use() && !is_removing(objects_[number].id)) objects_.erase(number);
+  if (!objects_[number].in_use() && !turns_.is_removing(objects_[number].id))
+    objects_.erase(number);
 }
 
 void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
@@ -506,7 +507,7 @@ uint32_t Holdings::list(uint32_t cursor, uint32_t count_max, std::vector<ObjectI
   uint32_t number = std::max(cursor, 1U);
   for (; number < objects_.end() && count_max > 0; number++, count_max--) {
     if (objects_[number].has_copies() ||
-        (is_removing(objects_[number].id) &&
+        (turns_.is_removing(objects_[number].id) &&
          objects_.find(objects_[number].id, objects_.hash_of(objects_[number].id)) == number))
       ids.push_back(objects_[number].id);
   }
@@ -753,7 +754,7 @@ bool Holdings::start_broadcast(ObjectRecord& record) {
 }
 
 bool Holdings::start_tree(ObjectRecord& record, size_t subscribers_min) {
-  if (is_removing(record.id)) return false;
+  if (turns_.is_removing(record.id)) return false;
   std::vector<Broadcasts::Subscriber> subscribers;
   subscriptions_.for_each(record, [&](PeerId peer) {
     const NodeEntry* const node = nodes_.find_by_peer(peer);
@@ -900,7 +901,7 @@ void Holdings::give_snapshot(uint32_t watch, bool complete) {
 }
 
 void Holdings::tell_copies(PeerId peer, ObjectRecord& record, bool complete) {
-  if (is_removing(record.id)) return;
+  if (turns_.is_removing(record.id)) return;
   uint32_t left = 0;
   copies_.for_each_shown(record, [&](const CopyEntry&) { left++; });
   work_ += 1 + left;

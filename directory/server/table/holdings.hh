@@ -270,14 +270,10 @@ class Holdings {
   bool knows_all_of(const ObjectId& id) const {
     return !may_miss(id) && turns_.find(id) == nullptr;
   }
-  bool is_removing(const ObjectId& id) const {
-    const Turns::Turn* const turn = turns_.find(id);
-    return turn != nullptr && turn->removes();
-  }
   bool vouches(const Location& copy) const;
   bool is_vouched_for(ObjectRecord& record);
   void tell(PeerId subscriber, const LocationChange& change) {
-    if (!is_removing(change.id)) listener_.on_change(subscriber, change);
+    if (!turns_.is_removing(change.id)) listener_.on_change(subscriber, change);
   }
   bool is_held_by_returning(const ObjectId& id) const;
   void drop_spare(const ObjectRecord& record, NodeId node);

@@ -46,6 +46,10 @@ class Turns {
     const auto found = turns_.find(id);
     return found == turns_.end() ? nullptr : &found->second;
   }
+  [[nodiscard]] bool is_removing(const ObjectId& id) const {
+    const Turn* const turn = find(id);
+    return turn != nullptr && turn->removes();
+  }
   [[nodiscard]] bool has_any_of(NodeId node) const { return batches_of_.contains(node); }
   [[nodiscard]] std::vector<ObjectId> ids_of(NodeId node) const {
     std::vector<ObjectId> ids;
