@@ -101,9 +101,10 @@ struct Claims {
 struct Resume {
   Claim claim{};
   Version version = 0;
+  bool has_call = false;  // it is the writer, whose grant comes last
 
   [[nodiscard]] bool is_valid() const { return PutName{claim.id, version}.has_valid_version(); }
-  static auto fields(auto& m) { return std::tie(m.claim, m.version); }
+  static auto fields(auto& m) { return std::tie(m.claim, m.version, m.has_call); }
 };
 
 // Answers kStage: other nodes can fetch the put from there.

@@ -125,16 +125,21 @@ void MemberService::take(NodeId from, const membership::Renew& renew) {
   tell(from, membership::Renewed{renew.sent, lease_ms});
 }
 
+// A member that joins again fetches under its old lease, and reports such a copy only in its list.
+void MemberService::on_subscribed(NodeId node, std::span<const ObjectId> ids) {
+  if (members_.has_listed(node) || !is_silent(node)) return;
+  const Members::Entry& entry = *members_.find(node);
+  for (const ObjectId& id : ids) {
+    if (!entry.held.contains(id)) members_.note_held(node, id, state_.describe(id).shape);
+  }
+}
+
 NodeId MemberService::silent_holder(const ObjectId& id) {
   std::vector<NodeId> nodes(members_.unreported().begin(), members_.unreported().end());
   // The table has a member's copies for a second after its connection's end.
   state_.holdings().for_each_put(id,
                                  [&](NodeId node, Version, const Copy&) { nodes.push_back(node); });
   for (const auto& [node, held] : members_.holders_away(id)) nodes.push_back(node);
-  // A member that joins again fetches under its old lease, and reports that only in its list.
-  for (const auto& [node, entry] : members_.all()) {
-    if (entry.is_linked() && entry.stage < MemberStage::kClearing) nodes.push_back(node);
-  }
   const auto found = std::ranges::find_if(nodes, std::bind_front(&MemberService::is_silent, this));
   return found == nodes.end() ? kNoNode : *found;
 }

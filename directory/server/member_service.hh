@@ -97,6 +97,7 @@ class MemberService : public DirectoryService {
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
   void on_disconnected(NodeId node) override;
+  void on_subscribed(NodeId node, std::span<const ObjectId> ids) override;
   void on_epoch() override;
   void step(uint64_t now_ns) override;
   uint64_t next_deadline_ns() const override;

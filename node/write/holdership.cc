@@ -133,7 +133,7 @@ void Holdership::resume(const PutName& write, bool is_delete) {
     return drop(write);
   }
   if (claim.attributes.is_replacing()) claim.kind = Kind::kReplace;
-  link_.send(writes::Resume{claim, write.version});
+  link_.send(writes::Resume{claim, write.version, parts_.writes->has_call(write)});
 }
 
 void Holdership::drop(const PutName& write) {

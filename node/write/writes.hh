@@ -116,6 +116,10 @@ class Writes {
 
   void on_stored(const PutName& put, const Result<void>& result, const std::string& why);
   void on_decided(const PutName& put);
+  // A call on this node has begun that decided write.
+  [[nodiscard]] bool has_call(const PutName& put) const {
+    return find(put, Write::Stage::kDecided) != nullptr;
+  }
   // `object` is null for a delete.
   void on_finished(const PutName& put, const Placement* object, bool has_replicas);
   // The write will never be finished on this node.

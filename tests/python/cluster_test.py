@@ -69,7 +69,7 @@ def test_batches_with_replicas_and_ten_thousand_deletes(nodes):
     first, second = nodes
     second.put_many({f"copied/{number}": number for number in range(20)}, replicas=2,
                     timeout=DEADLINE)
-    wait_until(lambda: is_here(first, "copied/19"))
+    assert is_here(first, "copied/19")
     keys = [f"many/{number}" for number in range(10_000)]
     first.put_many(((key, b"x") for key in keys), timeout=DEADLINE)
     assert second.delete_many(keys) == [None] * len(keys)
@@ -92,7 +92,7 @@ def test_awaited_gets_by_ticket_and_if_exists(nodes):
 def test_replicas_and_drain(nodes):
     first, second = nodes
     second.put("twice", 1, replicas=2)
-    wait_until(lambda: is_here(first, "twice"))
+    assert is_here(first, "twice")
     with pytest.raises(objd.UnavailableError, match="only 2 nodes"):
         second.put("often", 2, replicas=3, timeout=1)
     second.put("once", 3)

@@ -199,7 +199,7 @@ def test_a_replace_in_the_fallback_file_gets_its_replica(tmp_path):
           support.start("64M", directory=directory, **options) as other):
         writer.put("k", bytes(9 * MIB), replicas=2, timeout=support.DEADLINE)
         writer.put("k", value, replace=True, replicas=2, timeout=support.DEADLINE)
-        assert (other.get("k", support.DEADLINE) == value) is True
+        assert (other.get("k", 0) == value) is True
 
 
 def test_a_durable_replace_returns_on_a_node_that_has_been_idle(tmp_path):

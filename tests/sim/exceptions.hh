@@ -82,12 +82,14 @@ class Exceptions {
     const Time put_until = put.attributes.is_replacing ? put.acts_until : put.end;
     return removal.is_ok() && (put_until < removal.begin || removal.expected == put.number);
   }
-  bool may_have_lost_its_scope(const Call& put, Time time) const {
-    return (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
+  // By its TTL or its scope.
+  bool may_have_ended(const Call& put, Time time) const {
+    return put.may_expire_at <= time ||
+           (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
            has_removal(put, Call::Kind::kEndScope, time);
   }
   bool may_be_deleted(const Call& put, Time time) const {
-    return may_have_lost_its_scope(put, time) || has_removal(put, Call::Kind::kDelete, time);
+    return may_have_ended(put, time) || has_removal(put, Call::Kind::kDelete, time);
   }
   bool is_requested(const Call& put, Time time) const {
     return may_be_deleted(put, time) || has_removal(put, Call::Kind::kPut, time);

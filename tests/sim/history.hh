@@ -86,8 +86,9 @@ struct Call {
   bool is_conditional = false;
   bool misses_fast = false;
   bool is_inline = false;
-  bool inherits = false;      // its request names neither replicas nor durability
+  bool inherits = false;      // its request leaves its attributes to the expected put
   bool is_published = false;  // a node has served it as its primary copy
+  Time may_expire_at = kNever;
   uint64_t if_version = 0;
   std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0
   std::optional<uint32_t> based_on{};  // of a counter's step: the put whose value it has read
@@ -217,6 +218,7 @@ inline std::string options_text(const Call& call) {
   if (call.attributes.replicas > 1)
     text += ", replicas " + std::to_string(call.attributes.replicas);
   if (call.attributes.is_durable) text += ", durable";
+  if (call.may_expire_at != kNever) text += ", until " + time_text(call.may_expire_at);
   if (call.job) text += ", job " + std::to_string(*call.job);
   if (call.ticket != 0) text += ", ticket of node " + std::to_string(call.ticket);
   if (call.is_expected) text += ", expected";

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::pool_site {
@@ -91,10 +90,7 @@ class Site {
   }
   FakeClients::Answer put(uint32_t number, uint32_t id, const Attributes& attributes,
                           size_t bytes = kBytes) {
-    FakeClients::Answer answer = end_put(number, id, begin_create(number, id, attributes, bytes));
-    if (answer.completion.outcome == Outcome::kOk)
-      let_holders_link(cluster, whole_id(id), kNodesMax);
-    return answer;
+    return end_put(number, id, begin_create(number, id, attributes, bytes));
   }
   // Puts the ids from `first` on until one fails, and returns how many succeeded.
   uint32_t fill(uint32_t number, uint32_t first, uint32_t count, const Attributes& attributes) {

@@ -22,11 +22,12 @@ struct Habit {
   uint32_t steps = 0;  // of a counter: a lookup, a get, and a put on that condition
   uint32_t replacing = 0;
   uint32_t if_absent = 0;
-  uint32_t scoped = 0;  // of all these
+  uint32_t scoped = 0;    // of all these
+  uint32_t expiring = 0;  // likewise
   bool deletes = false;
 };
 
-inline constexpr std::array<Habit, 14> kHabits{{
+inline constexpr std::array<Habit, 16> kHabits{{
     {.deletes = true},
     {},
     {.deletes = true},
@@ -34,6 +35,8 @@ inline constexpr std::array<Habit, 14> kHabits{{
     {.scoped = 100},
     {.scoped = 30, .deletes = true},
     {.scoped = 30},
+    {.expiring = 70},
+    {.steps = 50, .replacing = 40, .expiring = 50},
     {.steps = 100},
     {.steps = 95},
     {.steps = 100, .deletes = true},
@@ -237,6 +240,11 @@ class RandomClients {
     call.is_conditional = roll < replaces && roll >= habit.steps + habit.replacing;
     call.misses_fast = call.is_plain() && dice_.chance(10);
     call.is_inline = dice_.chance(40);
+    if (dice_.chance(habit.expiring)) {
+      call.attributes.ttl_ms = 100 + dice_.below(3'000);
+      // A TTL is counted in whole milliseconds.
+      call.may_expire_at = site_.now() + ((call.attributes.ttl_ms - 1) * kMs);
+    }
     if (dice_.chance(habit.scoped)) {
       const std::vector<Job>& jobs = site_.history.jobs;
       call.job = jobs.size() - 1 - dice_.below(std::min<size_t>(jobs.size(), 2));
@@ -255,11 +263,13 @@ class RandomClients {
     }
     // A step succeeds only on the put that it expects, so the test knows what it must inherit.
     if (call.expected && dice_.chance(50)) {
-      const Attributes& old = site_.history.calls.at(*call.expected).attributes;
-      call.inherits = !old.is_durable || shape_.has_storage(call.node);
+      const Call& old = site_.history.calls.at(*call.expected);
+      call.inherits = !old.attributes.is_durable || shape_.has_storage(call.node);
       if (call.inherits) {
-        call.attributes.replicas = old.replicas;
-        call.attributes.is_durable = old.is_durable;
+        call.attributes = old.attributes;
+        call.attributes.is_replacing = true;
+        call.job = old.job;
+        call.may_expire_at = old.may_expire_at;
       }
     }
     names_[call.name].last_writer = call.node;

@@ -42,17 +42,17 @@ class RecordedCalls {
   // The seal follows the create after `fill_steps`.
   const Call& put(Call call, int32_t timeout_ms, uint32_t fill_steps = 0) {
     call.kind = Call::Kind::kPut;
-    const std::string scope = call.job ? history_.jobs.at(*call.job).scope : "";
-    if (call.job) call.attributes.scope = scope_id_of(scope);
-    const SessionId session = call.job ? session_of(*call.job) : 1;
+    const bool names_scope = call.job && !call.inherits;
+    const std::string scope = names_scope ? history_.jobs.at(*call.job).scope : "";
+    if (names_scope) call.attributes.scope = scope_id_of(scope);
+    const SessionId session = names_scope ? session_of(*call.job) : 1;
     session::PutTerms terms{call.if_version,
                             (call.is_conditional ? session::PutTerms::kIfVersion : 0) |
                                 (call.misses_fast ? session::PutTerms::kMissFast : 0)};
     Attributes named = call.attributes;
     if (call.inherits) {
-      named.replicas = 1;
-      named.is_durable = false;
-      terms.flags |= uint64_t{kInheritReplicas | kInheritDurability}
+      named = {.is_replacing = true};
+      terms.flags |= uint64_t{kInheritReplicas | kInheritDurability | kInheritScope | kInheritTtl}
                      << session::PutTerms::kInheritsShift;
     }
     const op::Create create{whole_id(call.name),  kBytes, 0,    timeout_ms,

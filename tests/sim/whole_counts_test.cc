@@ -15,7 +15,6 @@
 #include "base/log.hh"
 #include "directory/wire/messages.hh"
 #include "directory/write_messages.hh"
-#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_counts_test {
@@ -205,7 +204,11 @@ TEST_F(PutCosts, the_read_of_a_replica_needs_nothing_from_the_leader_but_its_ord
   ASSERT_TRUE(cluster.run_until([&] { return is_ordered; }));
   cluster.network.on_send = nullptr;
   cluster.freeze_directory(true);
-  EXPECT_TRUE(cluster.run_until([&] { return has_staged(cluster.node(2), whole_id(1)); }, 400));
+  const auto is_staged = [&] {
+    return std::ranges::count(cluster.node(2).parts().puts.list(whole_id(1)),
+                              LocalPut::Hidden::kStaged, &LocalPut::hidden) > 0;
+  };
+  EXPECT_TRUE(cluster.run_until(is_staged, 400));
   cluster.freeze_directory(false);
   await(tag);
 }

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "tests/sim/long_names.hh"
-#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_replicas_test {
@@ -66,9 +65,7 @@ class Site {
     return attributes;
   }
   Outcome put(uint32_t number, uint32_t id, const Attributes& attributes = {}) {
-    const Outcome ended = outcome(number, begin_put(number, id, attributes));
-    if (ended == Outcome::kOk) let_holders_link(cluster, whole_id(id), kNodesMax);
-    return ended;
+    return outcome(number, begin_put(number, id, attributes));
   }
   uint32_t begin_drain(uint32_t number) {
     node(number).ask(op::Drain{DrainAction::kStart, 0});
@@ -144,8 +141,7 @@ TEST_F(Replicas, a_put_returns_when_its_copies_are_kept_and_waits_for_no_timer) 
   cluster.step_ns = 1000;
   const uint64_t began_ns = cluster.now_ns();
   ASSERT_EQ(outcome(1, begin_put(1, 1, kept(3))), Outcome::kOk);
-  for (const uint32_t number : {2U, 3U})
-    EXPECT_TRUE(holders(1).contains(number) || has_staged(node(number), whole_id(1))) << number;
+  for (const uint32_t number : {2U, 3U}) EXPECT_TRUE(holders(1).contains(number)) << number;
   ASSERT_TRUE(settles_at(1, 3));
   EXPECT_LT(cluster.now_ns() - began_ns, 500'000u);
   for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id, kCache), Outcome::kOk);
@@ -713,7 +709,6 @@ TEST(LongNames, a_burst_of_replicated_puts_succeeds) {
       site.start(2, {.arena_bytes = 1 << 20, .slots = 2048});
       for (const NamedPut& put : begin_long_puts(site.node(1), kind, 300, name_bytes)) {
         ASSERT_EQ(site.outcome(1, put.tag), Outcome::kOk) << name_bytes;
-        let_holders_link(site.cluster, put.id, 2);
         ASSERT_TRUE(site.node(2).holds(put.id));
       }
     }

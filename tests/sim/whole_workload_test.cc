@@ -126,6 +126,8 @@ class RandomRun {
         count_if(call.is_ok() && call.attributes.is_replacing, "replaces");
         count_if(call.is_ok() && call.based_on, "steps");
         count_if(call.is_ok() && call.inherits && call.attributes.replicas > 1, "heirs");
+        count_if(call.is_ok() && call.inherits && call.job, "heirs of a scope");
+        count_if(call.is_ok() && call.inherits && call.may_expire_at != kNever, "heirs of a TTL");
         count_if(call.is_conditional && call.outcome == session::Outcome::kExists, "conflicts");
         count_if(call.is_plain() && call.outcome == session::Outcome::kExists, "refused puts");
         count_if(call.is_ok() && call.is_inline, "inline puts");
@@ -584,6 +586,8 @@ TEST(Workload, keeps_the_promises) {
                                 {"replaces", 200},
                                 {"steps", 100},
                                 {"heirs", 10},
+                                {"heirs of a scope", 1},
+                                {"heirs of a TTL", 1},
                                 {"conflicts", 50},
                                 {"refused puts", 200},
                                 {"inline puts", 100},

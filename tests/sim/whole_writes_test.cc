@@ -18,7 +18,6 @@
 #include "base/log.hh"
 #include "directory/wire/messages.hh"
 #include "node/status/listing_report.hh"
-#include "tests/sim/staged_copies.hh"
 #include "tests/sim/whole_cluster.hh"
 
 namespace obj::sim::whole_writes_test {
@@ -77,7 +76,6 @@ class Site {
                Inherits inherits = 0) {
     const Asked asked = begin_replace(at, value, attributes, inherits);
     ASSERT_EQ(outcome(asked), Outcome::kOk) << answer(asked)->detail;
-    let_holders_link(cluster, id, kNodes);
   }
   Asked begin_delete(uint32_t at) { return ask(at, op::Delete{id}); }
   uint32_t read(uint32_t at) {
@@ -379,7 +377,6 @@ void restart_the_leader_at_each_step(const std::optional<Attributes>& replacemen
       continue;
     }
     ASSERT_EQ(site.outcome(write), Outcome::kOk) << site.answer(write)->detail;
-    let_holders_link(site.cluster, site.id, kNodes);
     EXPECT_EQ(site.count_holders(), replacement ? replacement->replicas : 0U);
     for (uint32_t at = 1; at <= kNodes; at++) EXPECT_EQ(site.read(at), value) << at;
   }
@@ -426,17 +423,25 @@ TEST(FrozenHolder, keeps_an_expired_name_from_being_absent_or_free) {
 TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {
   Site site(1, false);
   site.cluster.network.is_lockstep = true;
-  ASSERT_EQ(site.outcome(site.begin_replace(1, 1, {.replicas = 2})), Outcome::kOk);
+  const Asked write = site.begin_replace(1, 1, {.replicas = 2});
+  ASSERT_TRUE(site.cluster.run_until([&] { return site.count_holders() == 1; }));
+  ASSERT_EQ(site.answer(write), nullptr);
   uint32_t victim = 2;
   while (!site.node(victim).holds(site.id)) victim++;
-  site.cluster.hold_reports(victim, true);
-  site.cluster.run_ms(50);  // the writer's report arrives
-  ASSERT_EQ(site.cluster.directory_state().describe(site.id).copies.size(), 1U);
   site.cluster.network.set_partition(address_of(victim) + "/directory", "directory:1", true);
   site.cluster.kill_node(victim);
   site.cluster.step_ns = 10 * kMs;
-  EXPECT_TRUE(site.cluster.run_until([&] { return site.count_holders() == 2; }))
-      << site.node(1).objects.replication.summary().under_replicated << " are under-replicated";
+  EXPECT_EQ(site.outcome(write), Outcome::kOk) << site.answer(write)->detail;
+  EXPECT_EQ(site.count_holders(), 2U);
+}
+
+TEST(ReplicatedPut, returns_when_all_its_holders_show_it) {
+  for (uint32_t seed = 1; seed <= 20; seed++) {
+    Site site(seed, false);
+    site.cluster.step_ns = 10'000;
+    site.replace(1, 1, {.replicas = 3});
+    EXPECT_EQ(site.count_holders(), 3U) << seed;
+  }
 }
 
 }  // namespace

@@ -199,7 +199,7 @@ class WriteOrder {
     if (!is_new) return known->second;
     const Call& old = *calls_.at(value);
     const Time until = last_moment(call);
-    return known->second = exceptions_.may_have_lost_its_scope(old, until) ||
+    return known->second = exceptions_.may_have_ended(old, until) ||
                            exceptions_.is_killed(old, until) ||
                            exceptions_.exception_4(old, call) ||
                            (call.is_read() && exceptions_.is_unwatched_loss(old, call)) ||

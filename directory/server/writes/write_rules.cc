@@ -188,7 +188,7 @@ Parties WriteRules::parties_of(NodeId writer, const Claim& claim, const Tombston
   });
   parties.is_valuable = parties.is_valuable || (has_other_copy && !has_own_primary);
   for (const NodeId node : state_.subscribers_of(id)) {
-    if (claim.needs_free_name() ? members.has_listed(node) : members.is_member(node)) add(node);
+    if (members.has_listed(node)) add(node);
   }
   const MissingObjects::Entry* const missing =
       claim.needs_free_name() ? nullptr : missing_.find(id);

@@ -37,7 +37,11 @@ WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberServ
   });
   replicas.set_publishers([this](const ObjectId& id) {
     const Write* const write = find(id);
-    return write != nullptr && write->stage == Write::Stage::kGranted ? write->awaited : Nodes();
+    if (write == nullptr || write->stage < Write::Stage::kLinking) return Nodes();
+    Nodes nodes = write->awaited;
+    if (write->stage == Write::Stage::kLinking && has_node(write->holders, write->writer))
+      nodes.push_back(write->writer);
+    return nodes;
   });
 }
 
@@ -72,7 +76,7 @@ bool WriteService::take(NodeId from, writes::Claims& claims) {
     if (verdict.kind == kInherit) verdict = {.id = id, .kind = kBusy};
     if (verdict.is_wait() && claim.kind == Claim::Kind::kExpected) verdict.kind = kExists;
     if (verdict.is_wait() && verdict.kind != kRevoking) {
-      waiting_[id].push_back({from, std::move(claim), 0, verdict});
+      waiting_[id].push_back({.node = from, .claim = std::move(claim), .told = verdict});
       if (!rival && verdict.kind == kBusy) due_.push_back(id);
     }
     answers.others.push_back(std::move(verdict));
@@ -89,16 +93,17 @@ bool WriteService::take(NodeId from, writes::Resume& resume) {
   const ObjectId id = resume.claim.id;
   Write* const write = find(id);
   if (write != nullptr && write->version == resume.version &&
-      write->stage >= Write::Stage::kDeciding && write->stage < Write::Stage::kGranted) {
+      write->stage >= Write::Stage::kDeciding && write->stage < Write::Stage::kLinking) {
+    if (resume.has_call) write->writer = from;
     if (!has_node(write->holders, from)) write->holders.push_back(from);
     write->is_resumed = true;
     enter(*write, std::min(write->stage, Write::Stage::kCommitting));
     due_.push_back(id);
     return true;
   }
-  waiting_[id].push_front({from, std::move(resume.claim), resume.version});
+  waiting_[id].push_front({from, std::move(resume.claim), resume.version, resume.has_call});
   if (write != nullptr) {
-    if (write->stage == Write::Stage::kGranted) std::erase(write->awaited, from);
+    if (write->stage >= Write::Stage::kLinking) std::erase(write->awaited, from);
     due_.push_back(id);
   } else if (const Turns::Turn* const turn = turns_.find(id);
              turn == nullptr || turn->node == from) {
@@ -151,10 +156,9 @@ bool WriteService::take(NodeId from, const writes::Ends& ends) {
 
 void WriteService::on_ended(NodeId node, const ObjectId& id) {
   if (Write* const write = find(id)) {
-    if (write->stage != Write::Stage::kGranted || std::erase(write->awaited, node) == 0) return;
+    if (write->stage < Write::Stage::kLinking || std::erase(write->awaited, node) == 0) return;
     staging_.on_published(node, write->put());
-    if (write->awaited.empty()) finish(*write);
-    return;
+    return advance(*write);
   }
   const Turns::Turn* const turn = turns_.find(id);
   if (turn == nullptr || turn->node != node) return;
@@ -321,8 +325,10 @@ void WriteService::resume(const ObjectId& id) {
   write.is_resumed = true;
   write.holders.clear();
   std::erase_if(line, [&](const Waiting& each) {
-    if (each.decided == version) write.holders.push_back(each.node);
-    return each.decided == version;
+    if (each.decided != version) return false;
+    write.holders.push_back(each.node);
+    if (each.has_call) write.writer = each.node;
+    return true;
   });
   if (line.empty()) waiting_.erase(id);
   hold_answers(write);
@@ -363,6 +369,7 @@ void WriteService::advance(Write& write) {
   using enum Write::Stage;
   if (!write.awaited.empty()) return;
   if (write.stage == kStaging) return end_staging(write);
+  if (write.stage == kLinking) return grant_writer(write);
   if (write.stage == kAsking) {
     enter(write, kDeciding);
     for (const NodeId node : write.holders) {
@@ -534,8 +541,19 @@ void WriteService::grant(Write& write) {
     writes_.erase(id);
     return;
   }
+  enter(write, Write::Stage::kLinking);
+  for (const NodeId node : write.holders) {
+    if (node == write.writer) continue;
+    queues_.tell(node, writes::Step::kGrant, write.put());
+    if (!write.claim.is_delete()) write.awaited.push_back(node);
+  }
+  if (write.awaited.empty()) grant_writer(write);
+}
+
+void WriteService::grant_writer(Write& write) {
+  if (!has_node(write.holders, write.writer)) return finish(write);
   size_t copies = write.holders.size();
-  for (const auto& [holder, copy] : state_.describe(id).copies) {
+  for (const auto& [holder, copy] : state_.describe(write.claim.id).copies) {
     if (copy.role == CopyRole::kPrimary && copy.state != CopyState::kShared &&
         !has_node(write.holders, holder.node)) {
       copies++;
@@ -543,11 +561,10 @@ void WriteService::grant(Write& write) {
   }
   using enum writes::Step;
   const writes::Step step = copies < write.claim.attributes->replicas ? kGrantShort : kGrant;
-  for (const NodeId node : write.holders)
-    queues_.tell(node, node == swapper_of(write) ? kSwap : step, write.put());
+  queues_.tell(write.writer, write.writer == swapper_of(write) ? kSwap : step, write.put());
   enter(write, Write::Stage::kGranted);
   if (write.claim.is_delete()) return finish(write);
-  write.awaited = write.holders;
+  write.awaited = {write.writer};
 }
 
 // REQUIRES: the write is not decided, as far as this leader knows.
@@ -620,7 +637,8 @@ void WriteService::leave(NodeId node, Write& write) {
   const ObjectId id = write.claim.id;
   std::erase(write.revoked, node);
   const bool was_awaited = std::erase(write.awaited, node) > 0;
-  if (std::erase(write.holders, node) == 0 || (write.stage == kGranted && !was_awaited)) return;
+  const bool has_ended = write.stage >= kLinking && !was_awaited && node != write.writer;
+  if (std::erase(write.holders, node) == 0 || has_ended) return;
   const bool may_have_record =
       write.claim.attributes.is_durable() && !Staging::needs_commit(write.claim.attributes);
   if (write.stage == kStaging ? may_have_record : !write.is_short) {

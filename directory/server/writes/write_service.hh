@@ -7,10 +7,11 @@
 //               |  | |  only readers have copies                                   ^     |
 //               |  | '------------------------------------------> Revoking --------'     |
 //               |  |  something of value goes                      ^   |                 |
-//               |  '-----------> Asking --> Deciding --> Committing    '--> Granted      |
-//               |  it needs copies ^                       ^                   |         |
-//               '--> Staging ------'                       |                   v  kEnded v
-//                                                        Resume              the next claim
+//               |  '-----------> Asking --> Deciding --> Committing    '--> Linking      |
+//               |  it needs copies ^                       ^                   v         |
+//               '--> Staging ------'                       |                Granted      |
+//                                                        Resume                v  kEnded v
+//                                                                            the next claim
 //
 // The writer is bound from the end of Asking on. Before that, and in a short turn, it may decline.
 // Answers about the name wait from Revoking on.
@@ -62,7 +63,8 @@ class WriteService : public DirectoryService {
   struct Waiting {
     NodeId node;
     Claim claim;
-    Version decided = 0;  // the version of a write that is resumed
+    Version decided = 0;    // the version of a write that is resumed
+    bool has_call = false;  // see writes::Resume
     Verdict told{};
   };
   // A write that takes more than one round trip.
@@ -73,7 +75,8 @@ class WriteService : public DirectoryService {
       kDeciding,    // the other holders of its put
       kCommitting,  // a durable put
       kRevoking,
-      kGranted,
+      kLinking,  // the other holders, so that all show the put when its call returns
+      kGranted,  // the writer
     };
 
     [[nodiscard]] PutName put() const { return {claim.id, version}; }
@@ -134,6 +137,7 @@ class WriteService : public DirectoryService {
   [[nodiscard]] uint64_t note_removal();
   uint64_t begin_sync();
   void grant(Write& write);
+  void grant_writer(Write& write);
   void abort(Write& write, std::optional<Verdict> verdict);
   void finish(Write& write);
   void end_turn(const ObjectId& id);
