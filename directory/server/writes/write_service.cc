@@ -38,10 +38,10 @@ WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberServ
   replicas.set_publishers([this](const ObjectId& id) {
     const Write* const write = find(id);
     if (write == nullptr || write->stage < Write::Stage::kLinking) return Nodes();
-    Nodes nodes = write->awaited;
+    Nodes publishers = write->awaited;
     if (write->stage == Write::Stage::kLinking && has_node(write->holders, write->writer))
-      nodes.push_back(write->writer);
-    return nodes;
+      publishers.push_back(write->writer);
+    return publishers;
   });
 }
 
