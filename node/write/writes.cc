@@ -524,7 +524,9 @@ void Writes::on_replicas(const replication::Answer& answer) {
   Write* const write = first(answer.id);
   if (write == nullptr || write->origin != answer.origin) return;
   std::optional<WriteFailure> failure = failure_of(answer);
-  if (write->stage == Stage::kRepairing) {
+  // A holder that has dropped out may return before the timeout.
+  const bool is_short = failure && replication::is_shortage(answer.code);
+  if (write->stage == Stage::kRepairing && !is_short) {
     const auto object = parts_.store.look_up(answer.id);
     Placement put = object ? object->placement : Placement{};
     put.version = write->version;
@@ -532,8 +534,8 @@ void Writes::on_replicas(const replication::Answer& answer) {
     if (failure) doubt(*write, "it is stored, but lacks replicas for now: " + failure->why);
     return check(*write);
   }
-  if (write->stage != Stage::kStaging || !failure) return;
-  if (!replication::is_shortage(answer.code)) return fail(*write, *failure);
+  if (!failure || (write->stage != Stage::kStaging && write->stage != Stage::kRepairing)) return;
+  if (!is_short) return fail(*write, *failure);
   if (write->short_at_ns == 0 && write->deadline_ns == kForeverNs)
     log::warn("put_waits_without_timeout", {{"id", to_hex(answer.id)}, {"why", failure->why}});
   write->shortage = std::make_unique<WriteFailure>(std::move(*failure));
@@ -607,7 +609,8 @@ void Writes::check(Write& write) {
                      parts_.cluster->directory.why_no_leader());
   } else if (write.stage == Stage::kRepairing) {
     if (!is_late && !write.next && !write.is_answered) return;
-    doubt(write, "it is stored, but a holder has failed and its replica is not repaired yet");
+    doubt(write, "it is stored, but lacks replicas for now: " +
+                     (is_short ? write.shortage->why : "a holder has failed"));
     parts_.cluster->replication.replicate(write.id(), write.origin, true);
     end(write);
   } else if (is_short && (is_late || (write.next && write.next->claim.is_delete()))) {

@@ -27,7 +27,7 @@ struct Habit {
   bool deletes = false;
 };
 
-inline constexpr std::array<Habit, 16> kHabits{{
+inline constexpr std::array<Habit, 17> kHabits{{
     {.deletes = true},
     {},
     {.deletes = true},
@@ -35,6 +35,7 @@ inline constexpr std::array<Habit, 16> kHabits{{
     {.scoped = 100},
     {.scoped = 30, .deletes = true},
     {.scoped = 30},
+    {.steps = 50, .replacing = 45, .scoped = 90},
     {.expiring = 70},
     {.steps = 50, .replacing = 40, .expiring = 50},
     {.steps = 100},

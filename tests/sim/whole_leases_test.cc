@@ -150,19 +150,20 @@ TEST_F(Leases, a_subscriber_that_was_shown_the_put_counts_as_its_holder) {
   EXPECT_FALSE(hits(2));
 }
 
-// The slow store holds up its list, which alone tells of the copy.
 TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
   ASSERT_EQ(put(1), Outcome::kOk);
   const std::string link = address_of(2) + "/directory";
-  cluster.decisions().commit_delay_ns = 500 * kMs;
   cluster.network.set_partition(link, "directory:1", true);
   cluster.run_ms(2'000);
+  const Asked get = begin_get(2);
+  cluster.network.is_lockstep = true;
   cluster.network.set_partition(link, "directory:1", false);
-  ASSERT_EQ(get(2), Outcome::kOk);
-  cluster.run_ms(10);
+  directory::DirectoryState& leader = cluster.directory_state();
+  ASSERT_TRUE(cluster.run_until([&] { return !leader.subscribers_of(id).empty(); }));
+  cluster.hold_reports(2, true);
+  ASSERT_EQ(outcome(get), Outcome::kOk);
   ASSERT_TRUE(hits(2));
-  ASSERT_FALSE(cluster.directory_state().members().has_listed(2));
-  cluster.network.set_partition(link, "directory:1", true);
+  ASSERT_FALSE(leader.members().has_listed(2));
   ms_of_delete(3);
   EXPECT_FALSE(hits(2));
 }

@@ -407,7 +407,7 @@ TEST_F(Staged, it_outlasts_the_death_of_all_daemons_just_after_its_commit) {
 
 TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
   commit_unheard({3});
-  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  ASSERT_TRUE(cluster.run_until([&] { return !has_staged(1, LocalPut::Place::kStorage); }));
   for (const uint32_t at : {1U, 2U}) cluster.kill_node(at);
   node(3).freeze(false);
   ASSERT_TRUE(cluster.settle());
@@ -415,11 +415,22 @@ TEST_F(Staged, a_holder_that_has_missed_the_commit_publishes_when_it_returns) {
   expect_everywhere(2);
 }
 
+TEST_F(Staged, the_call_waits_for_such_a_holder_if_no_other_node_can_take_its_place) {
+  commit_unheard({3});
+  cluster.run_ms(15'000);
+  ASSERT_EQ(node(1).answer(tag_), nullptr);
+  node(3).freeze(false);
+  EXPECT_EQ(await(1, tag_), Outcome::kOk) << why;
+  EXPECT_FALSE(has_staged(3));
+}
+
 TEST_F(Staged, such_a_holder_keeps_its_replica_if_a_client_has_pulled_the_put_meanwhile) {
+  ASSERT_EQ(await(2, start_put(node(2), 2, 1, {})), Outcome::kOk);
+  ASSERT_EQ(await(3, node(3).ask(get_if_exists(2, 1))), Outcome::kOk);  // which dials node 2
   commit_unheard({3});
   cluster.network.set_dropping("directory:1", address_of(3), true);
   node(3).freeze(false);
-  ASSERT_EQ(read(3, 1), 2U) << why;
+  ASSERT_EQ(read(3, 2), 2U) << why;
   ASSERT_TRUE(has_staged(3));
   cluster.network.set_dropping("directory:1", address_of(3), false);
   ASSERT_TRUE(cluster.run_until([&] { return !has_staged(3); }));
@@ -446,7 +457,8 @@ TEST_F(Staged, so_does_the_writer) {
 
 TEST_F(Staged, such_a_holder_drops_its_copy_if_the_put_was_deleted_meanwhile) {
   commit_unheard({3});
-  ASSERT_EQ(await(1, tag_), Outcome::kOk) << why;
+  ASSERT_EQ(await(1, tag_), Outcome::kUnavailable);
+  EXPECT_TRUE(is_unknown && why.contains("only 2 nodes")) << why;
   ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
   node(3).freeze(false);
   expect_for_good(0);

@@ -428,6 +428,7 @@ TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {
   ASSERT_EQ(site.answer(write), nullptr);
   uint32_t victim = 2;
   while (!site.node(victim).holds(site.id)) victim++;
+  site.cluster.hold_reports(victim, true);
   site.cluster.network.set_partition(address_of(victim) + "/directory", "directory:1", true);
   site.cluster.kill_node(victim);
   site.cluster.step_ns = 10 * kMs;
