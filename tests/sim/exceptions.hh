@@ -82,9 +82,17 @@ class Exceptions {
     const Time put_until = put.attributes.is_replacing ? put.acts_until : put.end;
     return removal.is_ok() && (put_until < removal.begin || removal.expected == put.number);
   }
+  // A node that starts may have a clock that is an hour ahead: see docs/limits.md.
+  bool may_have_expired(const Call& put, Time time) const {
+    if (put.may_expire_at == kNever) return false;
+    const Time since = last_recovery(put.may_expire_at - (put.attributes.ttl_ms * kMs));
+    return put.may_expire_at <= time || std::ranges::any_of(history_.starts, [&](const auto& each) {
+             return has_between(each.second, since, time);
+           });
+  }
   // By its TTL or its scope.
   bool may_have_ended(const Call& put, Time time) const {
-    return put.may_expire_at <= time ||
+    return may_have_expired(put, time) ||
            (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
            has_removal(put, Call::Kind::kEndScope, time);
   }

@@ -50,7 +50,7 @@ gtest_programs += {
     'whole_window',
     'whole_workload',
   ],
-  'sources': files('promises.cc'),
+  'sources': files('promises.cc', 'seeded_entropy.cc'),
   'dependencies': [sim_size_dep, node_dep, obj_static_dep, objbench_parts_dep],
   'options_of': {
     'released_state': {'env': {'RELEASE_0_3': meson.project_source_root() / 'tests/node/release_0_3'}},

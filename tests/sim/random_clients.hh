@@ -37,7 +37,7 @@ inline constexpr std::array<Habit, 17> kHabits{{
     {.scoped = 30},
     {.steps = 50, .replacing = 45, .scoped = 90},
     {.expiring = 70},
-    {.steps = 50, .replacing = 40, .expiring = 50},
+    {.steps = 50, .replacing = 40, .expiring = 90},
     {.steps = 100},
     {.steps = 95},
     {.steps = 100, .deletes = true},

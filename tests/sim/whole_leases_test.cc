@@ -151,6 +151,8 @@ TEST_F(Leases, a_subscriber_that_was_shown_the_put_counts_as_its_holder) {
 }
 
 TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
+  share();  // which dials node 1
+  ms_of_delete(1);
   ASSERT_EQ(put(1), Outcome::kOk);
   const std::string link = address_of(2) + "/directory";
   cluster.network.set_partition(link, "directory:1", true);

@@ -30,6 +30,7 @@
 #include "tests/sim/promises.hh"
 #include "tests/sim/random_clients.hh"
 #include "tests/sim/recorded_cluster.hh"
+#include "tests/sim/seeded_entropy.hh"
 
 namespace obj::sim::history::whole_workload_test {
 namespace {
@@ -572,6 +573,7 @@ TEST(Workload, keeps_the_promises) {
   int failures = 0;
   for (int done = 0; done < runs && failures < failures_max; done++, seed++) {
     SCOPED_TRACE("OBJ_SEED=" + std::to_string(seed) + " OBJ_SIM_RUNS=1");
+    seed_entropy(seed);
     RandomRun run(seed);
     const std::vector<Violation> violations = run.run();
     EXPECT_TRUE(violations.empty()) << report(run.history(), violations);
