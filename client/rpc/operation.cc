@@ -79,6 +79,13 @@ bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;
 }
 
+// A put that another write has removed before its seal has had no effect, so it begins again. With
+// a message, something else was not found.
+bool must_create(const Completion& completion) {
+  return completion.outcome == Outcome::kNoRoom ||
+         (completion.outcome == Outcome::kNotFound && completion.detail == 0);
+}
+
 }  // namespace
 
 bool Order::is_change() const {
@@ -229,18 +236,10 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
   const bool is_ok = completion.outcome == Outcome::kOk;
   switch (posted_) {
     case RequestOp::kPutInline:
-      if (completion.outcome != Outcome::kNoRoom) return finish(completion);
-      if (is_unwanted()) return finish(Outcome::kCancelled);
-      return post(RequestOp::kCreate);
-    case RequestOp::kCreate: return is_ok ? on_granted(completion, bounds) : finish(completion);
     case RequestOp::kSeal:
-      // A put that was deleted while it was under way did happen, and then was deleted. With a
-      // message, something else was not found.
-      if (order_.kind == Order::Kind::kPut && completion.outcome == Outcome::kNotFound &&
-          completion.detail == 0) {
-        return finish(Outcome::kOk);
-      }
-      return finish(completion);
+      if (order_.kind != Order::Kind::kPut || !must_create(completion)) return finish(completion);
+      return is_unwanted() ? finish(Outcome::kCancelled) : post(RequestOp::kCreate);
+    case RequestOp::kCreate: return is_ok ? on_granted(completion, bounds) : finish(completion);
     case RequestOp::kAbort:
       return order_.kind == Order::Kind::kAbort ? finish(completion) : finish(Outcome::kCancelled);
     case RequestOp::kGet:

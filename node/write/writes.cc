@@ -35,6 +35,16 @@ bool covers(const Write& early, ScopeId scope) {
   return early.claim.attributes->scope == kNoScope || early.claim.attributes->scope == scope;
 }
 
+// The object is not the session's, or is gone. A replace or the replica of another node's put may
+// have taken its place.
+void refuse_seal(const NodeParts& parts, const FilledPut& filled) {
+  const ObjectTable& table = parts.store.table();
+  const bool is_taken = table.holds(filled.ref) && parts.held_put(table.id(filled.ref.slot));
+  const Error error = parts.store.seal(filled.ref, filled.request.session).error();
+  parts.answer(filled.request,
+               is_taken && error.code == ErrorCode::kStale ? Outcome::kExists : outcome_of(error));
+}
+
 WriteFailure stopping() {
   return {Outcome::kUnavailable, "this node is stopping: use another node"};
 }
@@ -162,11 +172,10 @@ uint64_t Writes::unpublished_bytes(ScopeId scope) const {
       indexed && indexed->creator == session) {
     object = indexed->placement;
   }
+  if (!object) return refuse_seal(parts_, filled);
   const bool is_plain =
-      object && !object->attributes.is_replacing() && !directory::needs_copies(object->attributes);
-  // The store refuses a seal without an object.
-  if (!object || (is_plain && parts_.cluster == nullptr))
-    return (void)seal(filled.request, filled.ref);
+      !object->attributes.is_replacing() && !directory::needs_copies(object->attributes);
+  if (is_plain && parts_.cluster == nullptr) return (void)seal(filled.request, filled.ref);
 
   const bool is_replace = object->attributes.is_replacing();
   Write write{

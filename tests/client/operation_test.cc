@@ -90,14 +90,16 @@ TEST(Operation, a_get_waits_until_its_turn_or_its_call_ends) {
   EXPECT_EQ(operation.request(11 * kMs).get.timeout_ms, 0);
 }
 
-TEST(Operation, a_put_that_was_deleted_on_its_way_succeeded) {
+TEST(Operation, a_put_that_was_removed_before_its_seal_begins_again) {
   Operation operation;
   start(operation, put_of(100'000));
   operation.on_completion(answer(Outcome::kOk), kBounds);
   operation.begin_copy();
   operation.copied();
-  EXPECT_EQ(operation.on_completion(answer(Outcome::kNotFound), kBounds), Next::kFinish);
-  EXPECT_TRUE(operation.succeeded());
+  EXPECT_EQ(operation.on_completion(answer(Outcome::kNotFound), kBounds), Next::kPost);
+  EXPECT_EQ(operation.request(0).op, RequestOp::kCreate);
+  EXPECT_EQ(operation.on_completion(answer(Outcome::kExists), kBounds), Next::kFinish);
+  EXPECT_EQ(operation.outcome(), Outcome::kExists);
 }
 
 TEST(Operation, a_seal_of_the_users_tells_that_the_object_was_deleted) {

@@ -207,6 +207,14 @@ TEST_F(Turns, a_get_misses_as_soon_as_an_unused_turn_has_ended) {
   EXPECT_LT(ms_of([&] { EXPECT_EQ(outcome(get), Outcome::kNotFound); }), 10);
 }
 
+TEST_F(Turns, a_seal_fails_if_the_replica_of_another_put_has_taken_its_place) {
+  const ObjectRef ref = create(1);
+  ASSERT_EQ(put(2, {.replicas = 3}, 30'000), Outcome::kOk);
+  EXPECT_EQ(outcome(ask(1, op::Seal{ref})), Outcome::kExists);
+  EXPECT_EQ(writer_read_on(1), 2U);
+  EXPECT_EQ(node(1).store.ledger().unsealed.objects, 0U);
+}
+
 TEST_F(Turns, a_delete_waits_for_the_turn_and_removes_the_put) {
   put_unreported(1);
   const Asked erase = ask(2, op::Delete{id});

@@ -1298,8 +1298,8 @@ int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_tic
 				 struct obj_view *views, int *statuses, struct obj_request **request);
 
 /*
- * obj_put_many_async() and obj_seal_async(), which also give the version of each put that succeeds.
- * It is 0 if the object was deleted meanwhile.
+ * obj_put_many_async() and obj_seal_async(), which also give the version of each put that
+ * succeeds.
  */
 int obj_put_many_versions_async(struct obj_client *client, const struct obj_put_entry *entries,
 				size_t count, int32_t timeout_ms, int *statuses, uint64_t *versions,

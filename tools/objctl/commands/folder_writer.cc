@@ -170,7 +170,6 @@ Outcome<void> FolderWriter::put_alone(const PutOptions& options, const std::stri
 }
 
 void FolderWriter::note(const StoredFile& old, StoredFile file) {
-  if (file.version == 0) return;  // it was deleted meanwhile
   if (old.is_gone()) written_.revived.push_back(old);
   (old.exists() ? written_.replaced : written_.added).push_back(std::move(file));
 }
