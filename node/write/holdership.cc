@@ -73,7 +73,8 @@ void Holdership::swap(const PutName& write, bool is_delete) {
   decided_[write] = is_delete;
   parts_.tombstones->secure(
       {Tombstone::of_older(write)}, [=, this, connection = connection_](bool is_durable) {
-        if (connection != connection_ || !decided_.contains(write)) return;
+        if (connection != connection_) return;
+        if (!decided_.contains(write)) return link_.end_turn(write.id);
         is_durable ? finish(write, is_delete, true, true) : resume(write, is_delete);
       });
 }

@@ -736,11 +736,14 @@ void Writes::end_session(SessionId session) {
 // The end of a scope frees only older versions, and some of these puts have yet to take theirs.
 void Writes::on_scope_ended(ScopeId scope) {
   for_each([&](Write& write) {
-    if (write.has_object() && write.stage < Stage::kDecided &&
-        write.claim.attributes->scope == scope) {
-      fail(write, {Outcome::kNotFound, "its scope has ended during the put"});
-    }
+    if (!write.has_object() || write.claim.attributes->scope != scope) return;
+    const std::string why = "its scope has ended during the put";
+    write.stage < Stage::kDecided ? fail(write, {Outcome::kNotFound, why}) : doubt(write, why);
   });
+  // A grant would link these after the end.
+  for (const PutName& put : parts_.staged.all()) {
+    if (parts_.staged.find(put)->attributes->scope == scope) parts_.staged.drop(put);
+  }
 }
 
 void Writes::fail_undecided_puts() {

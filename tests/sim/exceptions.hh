@@ -129,6 +129,7 @@ class Exceptions {
   // Faults have destroyed all of its copies by then. A replace takes effect only with all its
   // replicas, so it takes as many deaths to lose one, also if its outcome is unknown.
   bool is_killed(const Call& put, Time time) const {
+    if (have_holders_failed_in_write(put, time)) return true;
     if (put.attributes.is_replacing && deaths(put.begin, time) < put.attributes.replicas) {
       return false;
     }
@@ -137,6 +138,19 @@ class Exceptions {
       if (now.nodes == 0 && (now.is_by_kill || had_moved(put.holders[at - 1], now))) return true;
     }
     return false;
+  }
+  // A write goes on without a holder that is cut off before it has decided, and that node drops its
+  // copy. So this counts as the failure of a holder, if the call has not succeeded.
+  bool have_holders_failed_in_write(const Call& put, Time time) const {
+    if (!put.is_unknown || put.holders_at(time).nodes != 0 || kills(put, put.begin, time) == 0)
+      return false;
+    const auto has_failed = [&](uint32_t node) {
+      return any_absence(node, [&](const Absence& each) {
+        return each.has_cause && put.begin <= each.begin && each.begin <= put.end + kDetection;
+      });
+    };
+    return std::ranges::count_if(nodes_in(holders_during(put, put.begin, put.end)), has_failed) >=
+           put.attributes.replicas;
   }
   static int kills(const Call& put, Time from, Time to) {
     return static_cast<int>(std::ranges::count_if(put.holders, [&](const Holders& each) {

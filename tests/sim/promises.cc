@@ -108,6 +108,8 @@ class Promises : private Exceptions {
   // moves only the put that it shows, and only to a node without another one.
   void check_stop(const Call& put, const Holders& after, const StopChance& stop) {
     const Time at = after.since;
+    // check_copies_at_answer() judges a put that was still being made.
+    if (put.is_ok() && at < put.end && after.nodes != 0) return;
     const bool stands = put.is_ok() || (put.attributes.is_replacing && !put.has_failed_cleanly() &&
                                         (put.is_published || after.nodes == 0));
     const auto is_rival = [&](const Call* other) {

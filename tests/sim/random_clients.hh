@@ -243,8 +243,8 @@ class RandomClients {
     call.is_inline = dice_.chance(40);
     if (dice_.chance(habit.expiring)) {
       call.attributes.ttl_ms = 100 + dice_.below(3'000);
-      // A TTL is counted in whole milliseconds.
-      call.may_expire_at = site_.now() + ((call.attributes.ttl_ms - 1) * kMs);
+      // Steps of the version clock count as time if they are below 10 ms: base/version_ages.hh.
+      call.may_expire_at = site_.now() + ((call.attributes.ttl_ms - 11) * kMs);
     }
     if (dice_.chance(habit.scoped)) {
       const std::vector<Job>& jobs = site_.history.jobs;

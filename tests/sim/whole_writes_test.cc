@@ -436,6 +436,20 @@ TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {
   EXPECT_EQ(site.count_holders(), 2U);
 }
 
+TEST(DecidedPut, is_never_linked_after_the_end_of_its_scope) {
+  const ScopeId job = scope_id_of("job");
+  for (uint32_t steps = 0;; steps++) {
+    Site site(1, false);
+    ASSERT_EQ(site.outcome(site.ask(1, op::OpenScope{"job"})), Outcome::kOk);
+    site.cluster.network.is_lockstep = true;
+    const Asked write = site.begin_replace(1, 1, {.replicas = 3, .scope = job});
+    for (uint32_t step = 0; step < steps; step++) site.cluster.step();
+    if (site.answer(write) != nullptr) break;
+    ASSERT_EQ(site.outcome(site.ask(kNodes, op::EndScope{job})), Outcome::kOk);
+    EXPECT_FALSE(site.cluster.run_until([&] { return site.count_holders() > 0; }, 200)) << steps;
+  }
+}
+
 TEST(ReplicatedPut, returns_when_all_its_holders_show_it) {
   for (uint32_t seed = 1; seed <= 20; seed++) {
     Site site(seed, false);
