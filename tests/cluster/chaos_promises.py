@@ -127,9 +127,11 @@ class Promises:
             if call.is_ok and call.kind in {"put", "delete"}:
                 self.decided[call.node].append(call)
         self.absences = [set() for _ in range(history.nodes)]
-        for time, node in [*history.disconnects, *((t, node) for t, _, node in history.kills)]:
-            before = [call.begin for call in self.decided[node] if call.end < time]
-            self.absences[node].add((max(before, default=0), self.contact_after(node, time)))
+        # A node still answers for a moment after the time that is noted for its kill.
+        for since, until, node in [*((t, t, node) for t, node in history.disconnects),
+                                   *history.kills]:
+            before = [call.begin for call in self.decided[node] if call.end < since]
+            self.absences[node].add((max(before, default=0), self.contact_after(node, until)))
         for begin, end, node in history.restarts:
             self.absences[node].add((begin, self.contact_after(node, end)))
 
