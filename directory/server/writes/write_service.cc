@@ -143,6 +143,8 @@ bool WriteService::take(NodeId from, const writes::Replies& replies) {
     due_.push_back(put.id);
     if (replies.kind == writes::Reply::kDecided) continue;
     std::erase(write->holders, from);
+    // The node may owe the removal of a record, which no commit will cancel.
+    if (write->claim.is_staged()) staging_.drop(from, put);
     if (write->stage == Write::Stage::kAsking) abort(*write, std::nullopt);
   }
   return true;
