@@ -90,11 +90,12 @@ class Exceptions {
              return has_between(each.second, since, time);
            });
   }
-  // By its TTL or its scope.
-  bool may_have_ended(const Call& put, Time time) const {
-    return may_have_expired(put, time) ||
-           (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
+  bool may_lack_scope(const Call& put, Time time) const {
+    return (put.job && history_.jobs.at(*put.job).may_end_at <= time) ||
            has_removal(put, Call::Kind::kEndScope, time);
+  }
+  bool may_have_ended(const Call& put, Time time) const {
+    return may_have_expired(put, time) || may_lack_scope(put, time);
   }
   bool may_be_deleted(const Call& put, Time time) const {
     return may_have_ended(put, time) || has_removal(put, Call::Kind::kDelete, time);

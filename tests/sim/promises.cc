@@ -227,7 +227,7 @@ class Promises : private Exceptions {
     // Exception 5: a node has missed the end of a scope, so the others wait for a put that they
     // refuse.
     const auto has_returned = [&](const Call* put) {
-      return may_have_ended(*put, read.begin) && is_wiped(put->begin, read.begin);
+      return may_lack_scope(*put, read.begin) && is_wiped(put->begin, read.begin);
     };
     if (read.outcome == session::Outcome::kTimeout &&
         std::ranges::any_of(puts_of(read.name), has_returned))

@@ -27,7 +27,7 @@ struct Habit {
   bool deletes = false;
 };
 
-inline constexpr std::array<Habit, 15> kHabits{{
+inline constexpr std::array<Habit, 17> kHabits{{
     {.deletes = true},
     {},
     {.deletes = true},
@@ -36,6 +36,8 @@ inline constexpr std::array<Habit, 15> kHabits{{
     {.scoped = 30, .deletes = true},
     {.scoped = 30},
     {.steps = 50, .replacing = 45, .scoped = 90},
+    {.expiring = 70},
+    {.steps = 50, .replacing = 40, .expiring = 90},
     {.steps = 100},
     {.steps = 95},
     {.steps = 100, .deletes = true},

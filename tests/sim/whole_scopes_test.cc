@@ -958,6 +958,29 @@ TEST(WholeScopes, a_node_with_a_fast_clock_shortens_no_ttl_on_the_others) {
   EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
 }
 
+TEST(WholeScopes, a_reboot_with_a_slow_clock_brings_no_expired_put_back) {
+  World world;
+  ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 5'000}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.kill_node(1);
+  world.cluster.run_ms(6'000);
+  world.cluster.reboot(1);
+  world.start(1, -6'000'000'000);
+  ASSERT_TRUE(world.cluster.settle());
+  EXPECT_NE(world.call({2}, op::Get{whole_id(1), 100, 0}), Outcome::kOk);
+  EXPECT_FALSE(world.holds(1, 1));
+}
+
+TEST(WholeScopes, a_new_directory_takes_no_earlier_jump_of_the_clock_for_time) {
+  World world(2);
+  ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 60'000}), Outcome::kOk);
+  world.start(3, kHourNs);
+  world.cluster.run_ms(2'000);
+  world.restart_directory();
+  ASSERT_TRUE(world.cluster.settle());
+  EXPECT_EQ(world.call({2}, op::Get{whole_id(1), 1'000, 0}), Outcome::kOk);
+}
+
 // ---- many nodes ---------------------------------------------------------------------------------
 
 // The end of a scope makes the leader write to all nodes.

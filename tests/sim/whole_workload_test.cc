@@ -589,6 +589,7 @@ TEST(Workload, keeps_the_promises) {
                                 {"steps", 100},
                                 {"heirs", 10},
                                 {"heirs of a scope", 1},
+                                {"heirs of a TTL", 1},
                                 {"conflicts", 50},
                                 {"refused puts", 200},
                                 {"inline puts", 100},

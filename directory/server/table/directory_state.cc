@@ -59,6 +59,11 @@ DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, u
       nodes_(options.nodes_max),
       holdings_(seed, options.objects_max, options.subscriptions_per_peer_max, options.chunk_bytes,
                 nodes_, members_, removals_, listener) {
+  // A node that has rebooted with a slow clock finds a TTL running, though its name may have been
+  // put anew. The age of a put from before this directory's start may include jumps of the clock.
+  removals_.set_has_expired([this](const ObjectShape& put) {
+    return put.version > ages_from_ && has_expired(put.version, put.attributes->ttl_ms);
+  });
   decisions_.advance(now_ns);
   removals_.on_epoch();
   note_rebuilt();

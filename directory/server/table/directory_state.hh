@@ -213,7 +213,8 @@ class DirectoryState {
   // Call it with the clock of each message.
   void observe(Version clock) {
     // Ages begin with a node's clock, since this machine's may have stepped before the start.
-    if (!ages_.is_started() && clock <= VersionClock::kObservedMax) ages_.resume(clock, now_ns_);
+    if (!ages_.is_started() && clock <= VersionClock::kObservedMax)
+      ages_.resume(ages_from_ = clock, now_ns_);
     clock_.observe(clock);
   }
   // Whether that much time has passed since the version was stamped.
@@ -247,6 +248,7 @@ class DirectoryState {
   uint64_t forget_ns_ = 0;
   VersionClock clock_;
   VersionAges ages_;
+  Version ages_from_ = VersionClock::kObservedMax;
   MemoryDecisionStore own_store_;
   Decisions decisions_;
   StoreHistory history_{decisions_};

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <tuple>
@@ -44,9 +45,15 @@ class Removals {
   // Forgets everything, and loads what the epoch has found.
   void on_epoch();
 
-  // The copy is of a put that was removed.
+  // It hears only of puts with a TTL.
+  void set_has_expired(std::function<bool(const ObjectShape&)> call) {
+    has_expired_ = std::move(call);
+  }
+
+  // The copy is of a put that was removed, or has expired.
   bool covers(NodeId holder, const ObjectId& id, const ObjectShape& put) const {
-    return (!removed_.empty() && is_recent(id, put)) || (!owed_.empty() && owes(holder, id, put));
+    return (!removed_.empty() && is_recent(id, put)) || (!owed_.empty() && owes(holder, id, put)) ||
+           (put.attributes->ttl_ms != 0 && has_expired_(put));
   }
 
   void remember(const Tombstone& tombstone, NodeId asker, uint64_t now_ns);
@@ -99,6 +106,7 @@ class Removals {
   void forget_oldest();
 
   Decisions& decisions_;
+  std::function<bool(const ObjectShape&)> has_expired_;
   std::deque<Recent> recent_;
   FlatMap<Tombstone, uint32_t, PutHash> removed_;  // how often recent_ names each put
   uint64_t last_number_ = 0;
