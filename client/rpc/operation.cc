@@ -79,8 +79,9 @@ bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;
 }
 
-// A put that another write has removed before its seal has had no effect, so it begins again. With
-// a message, something else was not found.
+// An inline put that cannot wait for room becomes a create. So does a put that another write has
+// removed before its seal, since it has had no effect. With a message, something else was not
+// found.
 bool must_create(const Completion& completion) {
   return completion.outcome == Outcome::kNoRoom ||
          (completion.outcome == Outcome::kNotFound && completion.detail == 0);

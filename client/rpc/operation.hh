@@ -4,9 +4,9 @@
 //
 //            start            kOk
 //   Idle -----------> Posted -----------------------------------------> Done
-//                     ^ |  ^                                             ^
-//        kNoRoom:     | |  |  a put: bytes in place -> Seal              |
-//        then Create  +-+  +--------------- Copying <--- Granted <--+    |
+//     a put must      ^ |  ^                                             ^
+//     begin again:    | |  |  a put: bytes in place -> Seal              |
+//     then Create     +-+  +--------------- Copying <--- Granted <--+    |
 //                       |                                           |    |
 //                       +--- a put's Create was answered: kOk ------+    |
 //                       +--- any other answer, or the daemon is gone ----+

@@ -32,6 +32,9 @@ class UnconfirmedCopies {
 
   [[nodiscard]] bool empty() const { return copies_.empty(); }
   [[nodiscard]] bool contains(const ObjectId& id) const { return !empty() && copies_.contains(id); }
+  [[nodiscard]] bool contains(const Placement& copy) const {
+    return contains(copy.id) && copies_.at(copy.id).ref == copy.ref;
+  }
 
   // Takes over a pull's unsealed copy, and reports it. REQUIRES: it is whole and in the index.
   void add(const Placement& copy);

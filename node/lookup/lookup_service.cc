@@ -115,8 +115,8 @@ void LookupService::on_found(Batches::iterator batch, std::span<const Whereabout
     const bool misses = batch->misses_fast && (next->is_cut_off || is_lost);
     const Whereabouts& told = misses ? kFoundNowhere : *next;
     const bool is_nowhere = is_lost || told.presence.place == session::Place::kNowhere;
-    batch->found[i] =
-        is_nowhere || prefers_own ? find_here(batch->ids[i], told, batch->is_use) : told;
+    const bool may_be_here = is_nowhere || prefers_own || !batch->is_for_read;
+    batch->found[i] = may_be_here ? find_here(batch->ids[i], told, batch->is_use) : told;
     ++next;
   }
   batch->lookup = 0;
@@ -144,7 +144,12 @@ void LookupService::miss_the_unreachable(Batch& batch) const {
 // `elsewhere`: what is known of the other nodes.
 Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere, bool is_use) const {
   using session::Place;
-  const auto local = parts_.store.look_up(id);
+  auto local = parts_.store.look_up(id);
+  // Only the leader's answer vouches for an unconfirmed copy.
+  if (local && parts_.is_unconfirmed(local->placement)) {
+    local->sealed = local->placement.version == elsewhere.version;
+    if (!local->sealed) local.reset();
+  }
   if (local && local->sealed) {
     if (is_use) parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;

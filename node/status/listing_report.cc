@@ -21,10 +21,11 @@ constexpr uint32_t kListingVisitsMax = 8192;
 // ListCursor::epoch among the unnamed objects: the slots are done, and the position is a record's.
 constexpr uint64_t kAmongRecords = 1;
 
-ListedObject listed_from(const ObjectInfo& info) {
+ListedObject listed_from(const NodeParts& parts, const ObjectInfo& info) {
   const Placement& placement = info.placement;
+  const bool is_whole = info.sealed || parts.is_unconfirmed(placement);
   return {.id = placement.id,
-          .state = info.sealed ? ListedState::kSealed : ListedState::kCreating,
+          .state = is_whole ? ListedState::kSealed : ListedState::kCreating,
           .data_bytes = placement.data_bytes,
           .metadata_bytes = placement.metadata_bytes,
           .generation = placement.ref.generation,
@@ -36,7 +37,7 @@ ListedObject listed_from(const ObjectInfo& info) {
 std::optional<ListedObject> find_listed(const NodeParts& parts, const ObjectId& id) {
   const auto info = parts.store.look_up(id);
   const SpilledObject* const record = parts.find_record(id);
-  if (info && (info->sealed || record == nullptr)) return listed_from(*info);
+  if (info && (info->sealed || record == nullptr)) return listed_from(parts, *info);
   if (record == nullptr) return std::nullopt;
   return ListedObject{.id = id,
                       .state = ListedState::kSpilled,
@@ -67,7 +68,7 @@ void list_slots(const NodeParts& parts, PageBuilder& builder) {
     if (builder.room() == 0 || visits == kListingVisitsMax) return;
     const auto info = parts.store.look_at_slot(next.position++);
     if (!info || !info->placement.attributes->name.empty()) continue;
-    if (parts.find_record(info->placement.id) == nullptr) builder.add(listed_from(*info));
+    if (parts.find_record(info->placement.id) == nullptr) builder.add(listed_from(parts, *info));
   }
   next.epoch = kAmongRecords;
   next.position = 0;

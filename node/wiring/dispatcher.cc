@@ -2,6 +2,7 @@
 #include "node/wiring/dispatcher.hh"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "node/get/pushes.hh"
@@ -228,8 +229,15 @@ void Dispatcher::answer_stats() {
   std::vector<ObjectId> ids(stats_.size());
   std::ranges::transform(stats_, ids.begin(), &PendingStat::id);
   const auto descriptions = parts_.store.describe(ids);
-  for (size_t i = 0; i < stats_.size(); i++) answer_stat(stats_[i], descriptions[i]);
-  stats_.clear();
+  for (size_t i = 0; const PendingStat& stat : std::exchange(stats_, {})) {
+    const std::optional<ObjectDescription>& description = descriptions[i++];
+    if (description && parts_.is_unconfirmed(description->placement)) {
+      parts_.cluster->directory.hurry_reports();
+      stats_.push_back(stat);
+    } else {
+      answer_stat(stat, description);
+    }
+  }
 }
 
 void Dispatcher::answer_stat(const PendingStat& stat,

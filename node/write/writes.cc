@@ -532,23 +532,24 @@ void Writes::on_stored(const PutName& put, const Result<void>& result, const std
 void Writes::on_replicas(const replication::Answer& answer) {
   Write* const write = first(answer.id);
   if (write == nullptr || write->origin != answer.origin) return;
+  if (write->stage != Stage::kStaging && write->stage != Stage::kRepairing) return;
   std::optional<WriteFailure> failure = failure_of(answer);
   // A holder that has dropped out may return before the timeout.
-  const bool is_short = failure && replication::is_shortage(answer.code);
-  if (write->stage == Stage::kRepairing && !is_short) {
+  if (failure && replication::is_shortage(answer.code)) {
+    if (write->short_at_ns == 0 && write->deadline_ns == kForeverNs)
+      log::warn("put_waits_without_timeout", {{"id", to_hex(answer.id)}, {"why", failure->why}});
+    write->shortage = std::make_unique<WriteFailure>(std::move(*failure));
+    write->short_at_ns = parts_.now_ns;
+  } else if (write->stage == Stage::kStaging) {
+    if (failure) fail(*write, *failure);
+  } else {
     const auto object = parts_.store.look_up(answer.id);
     Placement put = object ? object->placement : Placement{};
     put.version = write->version;
     if (!failure && !std::exchange(write->is_answered, true)) parts_.answer(write->request, put);
     if (failure) doubt(*write, "it is stored, but lacks replicas for now: " + failure->why);
-    return check(*write);
+    check(*write);
   }
-  if (!failure || (write->stage != Stage::kStaging && write->stage != Stage::kRepairing)) return;
-  if (!is_short) return fail(*write, *failure);
-  if (write->short_at_ns == 0 && write->deadline_ns == kForeverNs)
-    log::warn("put_waits_without_timeout", {{"id", to_hex(answer.id)}, {"why", failure->why}});
-  write->shortage = std::make_unique<WriteFailure>(std::move(*failure));
-  write->short_at_ns = parts_.now_ns;
 }
 
 void Writes::on_admitted() {

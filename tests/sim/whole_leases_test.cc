@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rules of "Leases" in docs/internals/leader.md, and those for the copies that come by a hint
 // or a ticket. The workload meets them all at once.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <array>
 #include <cstring>
 #include <functional>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "base/log.hh"
+#include "node/status/listing_report.hh"
 #include "tests/sim/hot_restart.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -367,6 +371,13 @@ class UnconfirmedCopy : public Leases {
   }
 
   uint64_t unsealed() { return node(2).store.ledger().unsealed.objects; }
+  std::vector<ListedState> states_in_listing(uint32_t number) {
+    std::vector<ListedState> states;
+    report_listing(node(number).parts(), {.id = id}, cluster.now_ns(), [&](const ListPage& page) {
+      for (const ListedObject& each : page.objects) states.push_back(each.state);
+    });
+    return states;
+  }
 };
 
 TEST_F(UnconfirmedCopy, is_linked_when_the_leader_has_taken_its_report) {
@@ -383,6 +394,28 @@ TEST_F(UnconfirmedCopy, is_not_fetched_again_for_a_later_get_or_poll) {
   for (const Asked each : later) EXPECT_EQ(outcome(each), Outcome::kOk);
   EXPECT_EQ(node(2).objects.pulled_bytes(), pulled_bytes);
   EXPECT_TRUE(hits(2));
+}
+
+TEST_F(UnconfirmedCopy, is_shown_as_this_nodes_copy_right_after_its_get) {
+  ASSERT_EQ(get(2, 1'000, 1), Outcome::kOk);
+  EXPECT_THAT(states_in_listing(2), testing::ElementsAre(ListedState::kSealed));
+  EXPECT_EQ(look_up(2), session::Place::kLocalMemory);
+}
+
+TEST_F(UnconfirmedCopy, is_described_when_the_leader_has_answered) {
+  ASSERT_EQ(get(2, 1'000, 1), Outcome::kOk);
+  EXPECT_EQ(await(ask(2, op::Stat{id})).completion.state, std::to_underlying(SlotState::kSealed));
+}
+
+TEST_F(UnconfirmedCopy, is_neither_described_nor_looked_up_after_a_delete) {
+  cluster.hold_reports(2, true);
+  ASSERT_EQ(get(2, 1'000, 1), Outcome::kOk);
+  ms_of_delete(3);
+  const Asked described = ask(2, op::Stat{id});
+  cluster.run_ms(50);
+  cluster.hold_reports(2, false);
+  EXPECT_EQ(look_up(2), session::Place::kNowhere);
+  EXPECT_EQ(outcome(described), Outcome::kNotFound);
 }
 
 TEST_F(UnconfirmedCopy, serves_nobody_after_a_delete_that_has_not_known_of_it) {
