@@ -40,9 +40,7 @@ class VersionAges {
 
   [[nodiscard]] uint64_t age_ns(Version stamped) const {
     uint64_t age_ns = version_ - std::min(version_, stamped);
-    for (const Jump& jump : jumps_) {
-      age_ns -= std::min(age_ns, jump.to - std::clamp(stamped, jump.from, jump.to));
-    }
+    for (const Jump& jump : jumps_) age_ns -= std::min(age_ns, jump.skipped_since(stamped));
     return age_ns;
   }
 
@@ -60,6 +58,10 @@ class VersionAges {
     Version to = 0;
 
     [[nodiscard]] uint64_t length() const { return to - from; }
+    // A daemon that has not heard of the jump goes on stamping versions in its first half.
+    [[nodiscard]] uint64_t skipped_since(Version stamped) const {
+      return stamped < from + (length() / 2) ? length() : to - std::min(to, stamped);
+    }
     [[nodiscard]] bool is_valid() const { return from <= to; }
     static auto fields(auto& m) { return std::tie(m.from, m.to); }
   };

@@ -69,6 +69,16 @@ TEST_F(Ages, long_turns_do_not_wear_a_jump_down) {
   expect_ages(1);
 }
 
+TEST_F(Ages, a_daemon_that_has_not_heard_of_a_jump_stamps_young_versions) {
+  VersionClock unaware = clock;
+  jump(kHour);
+  pass(5 * kSecond);
+  unaware.advance(clock.now_ns());
+  marks.emplace_back(unaware.now(), clock.now_ns());
+  pass(kSecond);
+  expect_ages(0.98);
+}
+
 TEST_F(Ages, many_jumps_cost_young_and_old_versions_a_small_share) {
   for (int hour = 0; hour < 24 * 180; hour++) {
     mark();
