@@ -66,7 +66,7 @@ void Holdership::swap(const PutName& write, bool is_delete) {
   const bool is_short = !decided_.contains(write);
   if (is_delete) {
     parts_.deleter->delete_all(write);
-  } else if (parts_.storage != nullptr) {
+  } else if (parts_.storage != nullptr || parts_.staged.find(write) == nullptr) {
     parts_.deleter->delete_older(write);
   }
   if (!parts_.tombstones->may_return(write.id)) return finish(write, is_delete, true, is_short);
@@ -87,10 +87,11 @@ void Holdership::take(const writes::Steps& steps) {
       decide(write, false);
     } else if (steps.kind == kDrop) {
       drop(write);
+    } else if (steps.kind == kSwap) {
+      // The other old copies are gone, also if the end of its scope has taken the new put.
+      swap(write, false);
     } else if (found == decided_.end()) {
       link_.end_turn(write.id);
-    } else if (steps.kind == kSwap) {
-      swap(write, found->second);
     } else if (found->second) {
       parts_.deleter->delete_all(write);
       decided_.erase(write);

@@ -450,6 +450,24 @@ TEST(DecidedPut, is_never_linked_after_the_end_of_its_scope) {
   }
 }
 
+TEST(DecidedPut, takes_all_old_copies_or_none_when_its_scope_ends) {
+  const ScopeId job = scope_id_of("job");
+  for (uint32_t steps = 0; steps < 20; steps++) {
+    Site site(1, false);
+    site.replace(2, 1);
+    ASSERT_EQ(site.read(1), 1U);
+    ASSERT_EQ(site.outcome(site.ask(1, op::OpenScope{"job"})), Outcome::kOk);
+    site.cluster.run_ms(500);
+    site.cluster.network.is_lockstep = true;
+    const Asked end = site.ask(kNodes, op::EndScope{job});
+    for (uint32_t step = 0; step < steps; step++) site.cluster.step();
+    if (site.answer(end) != nullptr) break;
+    site.outcome(site.begin_replace(1, 2, {.scope = job}));
+    site.cluster.run_ms(100);
+    EXPECT_EQ(site.read(1), site.read(3)) << steps;
+  }
+}
+
 TEST(ReplicatedPut, returns_when_all_its_holders_show_it) {
   for (uint32_t seed = 1; seed <= 20; seed++) {
     Site site(seed, false);
