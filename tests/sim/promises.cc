@@ -164,7 +164,7 @@ class Promises : private Exceptions {
       const auto makes_room = [&](const Call& first, const Call& second) {
         return first.begin < second.end &&
                (is_requested(first, second.end) || is_killed(first, second.end) ||
-                may_give_way(first, second.end));
+                may_give_way(first, second.end) || exception_5(first, second, second));
       };
       if (makes_room(*earlier, later) || makes_room(later, *earlier)) continue;
       report("one put wins", later, "won after " + call_text(*earlier));

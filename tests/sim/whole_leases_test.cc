@@ -174,6 +174,29 @@ TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
   EXPECT_FALSE(hits(2));
 }
 
+// Wherever in its inventory the get and its subscription end.
+TEST_F(Leases, a_write_finds_the_copy_that_a_member_has_fetched_during_its_inventory) {
+  const std::string link = address_of(2) + "/directory";
+  for (uint32_t steps = 0; steps < 30; steps++) {
+    cluster.network.is_lockstep = false;
+    share();
+    ms_of_delete(1);
+    ASSERT_EQ(put(1), Outcome::kOk);
+    cluster.kill_directory();
+    cluster.start_directory();
+    cluster.network.set_partition(link, "directory:1", true);
+    cluster.run_ms(1'000);
+    const Asked erased = ask(1, op::Delete{id});
+    const Asked get = begin_get(2);
+    cluster.network.set_partition(link, "directory:1", false);
+    cluster.network.is_lockstep = true;
+    cluster.step_ns = (1 + steps) * kMs / 2;
+    await(get);
+    ASSERT_EQ(outcome(erased), Outcome::kOk);
+    ASSERT_FALSE(hits(2)) << steps;
+  }
+}
+
 TEST_F(Leases, so_does_a_member_that_has_published_its_replica_and_not_said_so) {
   const Asked replace{1, node(1).begin_put(id, {}, {.replicas = 3, .is_replacing = true})};
   ASSERT_TRUE(cluster.run_until([&] { return hits(2); }));
