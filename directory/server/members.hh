@@ -115,6 +115,7 @@ class Members {
   const std::set<NodeId>& absent() const { return absent_; }
   // The members whose copies are not all known.
   const std::set<NodeId>& unreported() const { return unreported_; }
+  const std::set<NodeId>& linked_unsynced() const { return linked_unsynced_; }
   // The unsynced members that may have something in `held`.
   const std::set<NodeId>& holding() const { return holding_; }
   // No other call of this class knows them, and they are no members.

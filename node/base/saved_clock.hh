@@ -36,6 +36,11 @@ class SavedClock {
   }
   // As read(), and writes to the journal if a start would otherwise misjudge the time.
   const VersionAges& save(const VersionClock& clock);
+  // Writes in any case, so that no start finds an age below the present one.
+  void save_now(const VersionClock& clock) {
+    save_ns_ = 0;
+    save(clock);
+  }
 
  private:
   struct Record {

@@ -157,7 +157,9 @@ session::Presence ClusterLocator::presence_of(const directory::Answer& answer) c
     if (state == CopyState::kShared) place = Place::kSharedStorage;
     nearest = std::min(nearest.value_or(place), place);
   }
-  if (!nearest) return {.place = Place::kNowhere};
+  // Without this node's outdated report, the leader might know of a holder that is silent.
+  const bool is_unsure = !answer.shown().empty() && answer.shape.attributes.is_kept();
+  if (!nearest) return {.place = is_unsure ? Place::kUnknown : Place::kNowhere};
   return {answer.shape.data_bytes, answer.shape.metadata_bytes, *nearest};
 }
 

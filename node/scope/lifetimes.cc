@@ -34,6 +34,7 @@ void Lifetimes::attach(directory::DirectoryClient& client) {
 
 void Lifetimes::keep_house() {
   if (!leader_ && !alone_) alone_.emplace(table_, parts_.store.clock(), parts_.journal, timer_);
+  if (std::exchange(has_record_expired_, false)) parts_.saved_clock.save_now(parts_.store.clock());
   index_.read_clock();
 }
 
@@ -56,6 +57,8 @@ void Lifetimes::free(const LifetimeIndex::Due& due) {
     removals_++;
     parts_.writes->remove_put({due.id, due.version});
   }
+  // A crash may bring the record back, and the reboot may set the wall clock back.
+  if (due.has_expired && parts_.find_record(due.id) != nullptr) has_record_expired_ = true;
   parts_.deleter->delete_up_to(directory::Tombstone::of_put(due.id, due.version));
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;

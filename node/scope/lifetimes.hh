@@ -201,8 +201,9 @@ class Lifetimes {
   ScopeLives lives_{table_, uses_, parts_.timers};
   std::optional<ClusterScopeLeader> leader_;
   std::optional<OwnScopeLeader> alone_;
-  std::vector<PendingList> lists_;  // oldest first
-  uint32_t removals_ = 0;           // of puts that other nodes may have too
+  std::vector<PendingList> lists_;   // oldest first
+  uint32_t removals_ = 0;            // of puts that other nodes may have too
+  bool has_record_expired_ = false;  // since the clock was saved
   LifetimeCounters counters_;
 };
 

@@ -143,6 +143,15 @@ TEST_F(Leases, no_other_name_waits) {
   EXPECT_LT(ms_of_delete(3), 100);
 }
 
+TEST_F(Leases, a_readers_dropped_copy_does_not_hide_that_the_holder_is_silent) {
+  share();
+  cluster.kill_node(1);
+  cluster.run_ms(2'000);
+  cluster.step_ns = kMs / 10;
+  node(2).parts().deleter->make_way(id);
+  EXPECT_EQ(look_up(2), session::Place::kUnknown);
+}
+
 TEST_F(Leases, a_subscriber_that_was_shown_the_put_counts_as_its_holder) {
   ASSERT_EQ(put(1), Outcome::kOk);
   cluster.run_ms(10);
@@ -316,6 +325,22 @@ TEST_F(Leases, a_successor_goes_on_with_the_lease_and_refuses_the_same_nodes) {
   EXPECT_TRUE(node(2).objects.directory.is_absent(3));
   EXPECT_TRUE(hits_throughout(2, 8'000));
   EXPECT_FALSE(hits_throughout(2, 2'000));
+}
+
+TEST_F(Leases, a_delete_waits_for_the_successor_of_a_node_that_has_missed_its_revoke) {
+  share();
+  cluster.network.set_dropping("directory:1", address_of(2), true);
+  const Asked erased = ask(3, op::Delete{id});
+  cluster.run_ms(100);
+  HotRestart::hand_over(cluster, 2, options_of(2));
+  cluster.network.set_dropping("directory:1", address_of(2), false);
+  ASSERT_TRUE(cluster.run_until([&] {
+    return cluster.directory_state().members().has_listed(2) &&
+           !cluster.directory_state().members().is_present(2);
+  }));
+  node(2).freeze(true);
+  EXPECT_EQ(outcome(erased), Outcome::kOk);
+  EXPECT_FALSE(hits(2));
 }
 
 // ---- clocks -------------------------------------------------------------------------------------

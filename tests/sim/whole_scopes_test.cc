@@ -971,6 +971,21 @@ TEST(WholeScopes, a_reboot_with_a_slow_clock_brings_no_expired_put_back) {
   EXPECT_FALSE(world.holds(1, 1));
 }
 
+TEST(WholeScopes, nor_does_it_bring_back_an_expired_record_beside_a_new_directory) {
+  World world;
+  world.disks[1].has_lazy_removals = true;
+  ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 5'000}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.run_ms(7'000);
+  world.cluster.kill_node(1);
+  ASSERT_EQ(world.disks[1].unsynced.size(), 1U);
+  world.restart_directory();
+  world.cluster.reboot(1);
+  world.start(1, -6'000'000'000);
+  ASSERT_TRUE(world.cluster.settle());
+  EXPECT_FALSE(world.holds(1, 1));
+}
+
 TEST(WholeScopes, a_new_directory_takes_no_earlier_jump_of_the_clock_for_time) {
   World world(2);
   ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 60'000}), Outcome::kOk);

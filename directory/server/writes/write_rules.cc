@@ -199,6 +199,11 @@ Parties WriteRules::parties_of(NodeId writer, const Claim& claim, const Tombston
     if (older.covers(held.put) && !members.has_listed(node)) add(node);
   }
   if (claim.needs_free_name()) return parties;
+  // The table hides a removed put of its inventory at once, but it may read that under its old
+  // lease.
+  for (const NodeId node : members.linked_unsynced()) {
+    if (members.has_listed(node)) add(node);
+  }
   for (const NodeId node : members.unreported()) {
     const Members::Entry& entry = *members.find(node);
     if (entry.is_linked()) add(node);
