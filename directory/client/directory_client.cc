@@ -679,6 +679,14 @@ bool DirectoryClient::take(const wire::Changes& message) {
       owner_.on_hidden(change.id, change.location.copy);
       continue;
     }
+    // The end of a turn may have sent this before the question that is on its way.
+    if (change.kind == ChangeKind::kNothing && subscription_in_flight_ &&
+        subscriptions_.contains(change.id) && known(change.id) == nullptr &&
+        !subscriptions_.is_nowhere(change.id)) {
+      subscriptions_.remove(change.id);
+      subscriptions_.add(change.id);
+      continue;
+    }
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
     const Located* const news = subscriptions_.apply(change);

@@ -10,6 +10,7 @@
 #include "node/lookup/cluster_locator.hh"
 #include "node/members/membership.hh"
 #include "node/replicas/replication.hh"
+#include "node/scope/lifetimes.hh"
 #include "node/write/object_deleter.hh"
 #include "node/write/write_link.hh"
 #include "node/write/writes.hh"
@@ -82,6 +83,10 @@ void Holdership::swap(const PutName& write, bool is_delete) {
 void Holdership::take(const writes::Steps& steps) {
   using enum writes::Step;
   for (const PutName& write : steps.items) {
+    // Its copy may have arrived after the end of its scope.
+    const Placement* const staged = parts_.staged.find(write);
+    if (staged != nullptr && parts_.lifetimes->covers(*staged, CopyArrival::kInMemory))
+      parts_.staged.drop(write);
     const auto found = decided_.find(write);
     if (steps.kind == kDecide) {
       decide(write, false);

@@ -119,9 +119,11 @@ class Promises : private Exceptions {
       return other != &put && !is_replaced &&
              (holders_during(*other, stop.begin, at) != 0 || other->pulled_until > stop.begin);
     };
-    // A node that returns applies the replaces that it has missed, also while it stops.
+    // A node that returns applies the replaces that it has missed, also while it stops, and also if
+    // their holders have died meanwhile.
     const bool was_replaced = std::ranges::any_of(removals_of(put), [&](const Call* removal) {
-      return removes(*removal, put) && removal->end < stop.begin;
+      return removal->end < stop.begin &&
+             (removes(*removal, put) || (removal->is_unknown && is_killed(*removal, at)));
     });
     if (!stands || was_replaced || may_be_deleted(put, at) || may_give_way(put, at) ||
         std::ranges::any_of(puts_of(put.name), is_rival)) {

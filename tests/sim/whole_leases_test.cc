@@ -152,6 +152,21 @@ TEST_F(Leases, a_readers_dropped_copy_does_not_hide_that_the_holder_is_silent) {
   EXPECT_EQ(look_up(2), session::Place::kUnknown);
 }
 
+TEST_F(Leases, the_end_of_an_earlier_turn_does_not_answer_a_new_get) {
+  const Asked earlier = ask(2, op::Get{id, 100, cells++});
+  cluster.run_ms(10);
+  cluster.network.is_lockstep = true;
+  ms_of_delete(3);
+  cluster.network.set_dropping("directory:1", address_of(2), true);
+  ASSERT_EQ(put(1), Outcome::kOk);
+  ASSERT_EQ(outcome(earlier), Outcome::kTimeout);
+  cluster.step();
+  const Asked later = begin_get(2);
+  cluster.run_ms(50);
+  cluster.network.set_dropping("directory:1", address_of(2), false);
+  EXPECT_EQ(outcome(later), Outcome::kOk);
+}
+
 TEST_F(Leases, a_subscriber_that_was_shown_the_put_counts_as_its_holder) {
   ASSERT_EQ(put(1), Outcome::kOk);
   cluster.run_ms(10);
