@@ -342,20 +342,17 @@ TEST_F(Leases, a_successor_goes_on_with_the_lease_and_refuses_the_same_nodes) {
   EXPECT_FALSE(hits_throughout(2, 2'000));
 }
 
-TEST_F(Leases, a_delete_waits_for_the_successor_of_a_node_that_has_missed_its_revoke) {
-  share();
-  cluster.network.set_dropping("directory:1", address_of(2), true);
-  const Asked erased = ask(3, op::Delete{id});
-  cluster.run_ms(100);
-  HotRestart::hand_over(cluster, 2, options_of(2));
-  cluster.network.set_dropping("directory:1", address_of(2), false);
-  ASSERT_TRUE(cluster.run_until([&] {
-    return cluster.directory_state().members().has_listed(2) &&
-           !cluster.directory_state().members().is_present(2);
-  }));
+// Until then it may not have got the order to remove a put that its inventory has named.
+TEST_F(Leases, a_delete_waits_for_a_member_that_has_listed_and_is_not_admitted) {
+  ASSERT_EQ(put(1), Outcome::kOk);
+  cluster.directory_state().members().change(
+      2, [](directory::Members::Entry& entry) { entry.stage = directory::MemberStage::kClearing; });
   node(2).freeze(true);
+  const Asked erased = ask(3, op::Delete{id});
+  cluster.run_ms(500);
+  EXPECT_EQ(answer(erased), nullptr);
+  node(2).freeze(false);
   EXPECT_EQ(outcome(erased), Outcome::kOk);
-  EXPECT_FALSE(hits(2));
 }
 
 // ---- clocks -------------------------------------------------------------------------------------
