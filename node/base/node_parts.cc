@@ -6,7 +6,6 @@
 #include "base/parse.hh"
 #include "directory/write_messages.hh"
 #include "node/base/location_reporter.hh"
-#include "node/get/pull_driver.hh"
 #include "node/put/scoped_puts.hh"
 #include "node/replicas/replication.hh"
 #include "node/scope/lifetimes.hh"
@@ -198,10 +197,6 @@ std::optional<directory::ObjectShape> NodeParts::held_put(const ObjectId& id) co
 std::optional<uint32_t> NodeParts::held_origin(const ObjectId& id) const {
   const auto put = held_put(id);
   return put ? std::optional(put->origin) : std::nullopt;
-}
-
-bool NodeParts::is_unconfirmed(const Placement& copy) const {
-  return cluster != nullptr && cluster->driver.unconfirmed().contains(copy);
 }
 
 bool NodeParts::is_draining() const {

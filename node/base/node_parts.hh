@@ -128,8 +128,6 @@ struct NodeParts {
   // This node has the object, but does not know yet whether it was deleted.
   bool is_withheld(const ObjectId& id) const { return puts.withheld(id).has_value(); }
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
-  // The copy is whole, and unsealed only until the leader has confirmed it.
-  bool is_unconfirmed(const Placement& copy) const;
 
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
   std::string scope_text(ScopeId scope) const;

@@ -12,6 +12,10 @@
 
 namespace obj {
 
+bool is_unconfirmed(const NodeParts& parts, const Placement& copy) {
+  return parts.cluster != nullptr && parts.cluster->driver.unconfirmed().contains(copy);
+}
+
 void UnconfirmedCopies::add(const Placement& copy) {
   const uint64_t size_bytes = transfer_bytes(copy.data_bytes, copy.metadata_bytes);
   copies_[copy.id] = {copy.ref, parts_.now_ns, size_bytes};

@@ -75,4 +75,7 @@ class UnconfirmedCopies {
   Timer timer_{parts_.timers, [this](uint64_t now_ns) { step(now_ns); }};
 };
 
+// The copy is whole, and unsealed only until the leader has confirmed it.
+[[nodiscard]] bool is_unconfirmed(const NodeParts& parts, const Placement& copy);
+
 }  // namespace obj

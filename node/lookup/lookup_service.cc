@@ -146,7 +146,7 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere, 
   using session::Place;
   auto local = parts_.store.look_up(id);
   // Only the leader's answer vouches for an unconfirmed copy.
-  if (local && parts_.is_unconfirmed(local->placement)) {
+  if (local && is_unconfirmed(parts_, local->placement)) {
     local->sealed = local->placement.version == elsewhere.version;
     if (!local->sealed) local.reset();
   }

@@ -12,6 +12,7 @@
 #include "base/log.hh"
 #include "directory/listed.hh"
 #include "node/get/loss_watch.hh"
+#include "node/get/unconfirmed_copies.hh"
 
 namespace obj {
 namespace {
@@ -23,7 +24,7 @@ constexpr uint64_t kAmongRecords = 1;
 
 ListedObject listed_from(const NodeParts& parts, const ObjectInfo& info) {
   const Placement& placement = info.placement;
-  const bool is_whole = info.sealed || parts.is_unconfirmed(placement);
+  const bool is_whole = info.sealed || is_unconfirmed(parts, placement);
   return {.id = placement.id,
           .state = is_whole ? ListedState::kSealed : ListedState::kCreating,
           .data_bytes = placement.data_bytes,

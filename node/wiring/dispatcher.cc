@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "node/get/pushes.hh"
+#include "node/get/unconfirmed_copies.hh"
 #include "node/members/membership.hh"
 #include "node/ranges/range_service.hh"
 #include "store/owner_pins.hh"
@@ -231,7 +232,7 @@ void Dispatcher::answer_stats() {
   const auto descriptions = parts_.store.describe(ids);
   for (size_t i = 0; const PendingStat& stat : std::exchange(stats_, {})) {
     const std::optional<ObjectDescription>& description = descriptions[i++];
-    if (description && parts_.is_unconfirmed(description->placement)) {
+    if (description && is_unconfirmed(parts_, description->placement)) {
       parts_.cluster->directory.hurry_reports();
       stats_.push_back(stat);
     } else {
