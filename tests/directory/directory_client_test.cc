@@ -404,7 +404,7 @@ TEST(DirectoryClient, subscriptions_are_told_again_to_every_connection) {
   EXPECT_EQ(again.as<wire::Subscribe>().ids.size(), 2u);
   const std::vector changes{nothing(0, 5).change, nothing(0, 6).change,
                             change_of(ChangeKind::kAdded, 1, sealed(5))};
-  session.say(wire::encode_records<LocationChange>(session.writer, Type::kChanges, 0, changes));
+  session.say(wire::encode_records<LocationChange>(session.writer, Type::kSubscribed, 0, changes));
   ASSERT_EQ(session.owner.locations.size(), 3u);
   EXPECT_EQ(session.owner.locations[2].second.copies.size(), 1u);
   EXPECT_EQ(session.client.known(id_of(5))->copies.size(), 1u);
