@@ -151,11 +151,15 @@ class GuideCase(unittest.TestCase):
 
     def wait_until_healthy(self, machines):
         healthy = {(check, "ok") for check in ("listen", "directory", "leader", "etcd")}
-        for machine in machines:
-            wait_until(lambda machine=machine: machine.cluster_findings() == healthy)
+
+        def reaches_all(machine):
             machine.run("objctl status --json")
             directories = json.loads(machine.printed)["cluster"]["directories"]
-            self.assertEqual([each["connected"] for each in directories], [True] * len(machines))
+            return [each["connected"] for each in directories] == [True] * len(machines)
+
+        for machine in machines:
+            wait_until(lambda machine=machine: machine.cluster_findings() == healthy
+                       and reaches_all(machine))
 
     def change_secret_under_readers(self):
         """Once by objctl restart, and once by stops and starts."""
