@@ -15,6 +15,8 @@ namespace {
 // How much of a batch is inventory while one runs: the rest is for fresh reports.
 constexpr size_t kInventoryChunk = wire::kReportsMax / 2;
 constexpr uint64_t kPendingPauseNs = 10'000'000;
+// The cursor of an inventory that has listed all copies.
+constexpr uint64_t kAllListed = UINT64_MAX;
 
 }  // namespace
 
@@ -107,6 +109,10 @@ void Replica::send_inventory() {
     reports_.take(wire::kReportsMax);
     return send_batch();
   }
+  if (inventory_cursor_ == kAllListed) {
+    inventory_ = Inventory::kEnding;
+    return send_report(wire::encode_bare(writer_, wire::Type::kInventoryEnd, sequence_ + 1));
+  }
   std::vector<CopyReport>& batch = reports_.batch();
   batch.resize(kInventoryChunk);
   const size_t listed = list_copies_(inventory_cursor_, batch);
@@ -124,8 +130,10 @@ void Replica::send_inventory() {
     reports_.take(wire::kReportsMax - batch.size());
     return send_batch();
   }
-  inventory_ = Inventory::kEnding;
-  send_report(wire::encode_bare(writer_, wire::Type::kInventoryEnd, sequence_ + 1));
+  // The list lacks a copy that has moved behind its cursor, as a restored one does.
+  inventory_cursor_ = kAllListed;
+  listed_until_ = reports_.put_so_far();
+  send_inventory();
 }
 
 // Long names can make a chunk larger than a message. The rest joins the queue, and the inventory

@@ -233,6 +233,21 @@ TEST(DirectoryClient, changes_during_an_inventory_are_told_with_it) {
   EXPECT_EQ(session.reports(3), (std::vector{sealed(2), gone(1)}));
 }
 
+TEST(DirectoryClient, a_copy_that_has_escaped_the_list_is_told_before_the_end_of_the_inventory) {
+  Session session;
+  session.owner.held = {sealed(1)};
+  session.connect(true);
+  session.only(Type::kInventoryBegin);
+  session.acknowledge(1);
+  session.reports(2);
+  report(session.client, sealed(2));
+  session.acknowledge(2);
+  EXPECT_EQ(session.reports(3), std::vector{sealed(2)});
+  report(session.client, sealed(3));  // a busy node must not put the end off for ever
+  session.acknowledge(3);
+  session.only(Type::kInventoryEnd);
+}
+
 TEST(DirectoryClient, connection_lost_with_a_batch_in_flight_resumes_where_the_directory_is) {
   for (const bool arrived : {false, true}) {
     Session session;
