@@ -621,6 +621,23 @@ TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
   EXPECT_TRUE(world.holds(1, 1));
 }
 
+TEST(WholeScopes, a_new_store_that_fails_and_keeps_a_member_out_ends_none_of_its_scopes) {
+  World world(2);
+  world.store({2}, 1, "job");
+  ASSERT_EQ(world.call({1}, op::OpenScope{"job"}), Outcome::kOk);
+  world.store({1}, 2, "job");
+  world.leave({1});
+  world.partition(2, 0);
+  world.restart_directory(true);
+  world.cluster.run_ms(3'000);
+  world.cluster.decisions().write_failure = "the disk is full";
+  world.partition(2, 0, false);
+  world.cluster.run_ms(kEverythingMs);
+  world.cluster.decisions().write_failure.clear();
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(2, 1) && world.holds(1, 2));
+}
+
 TEST(WholeScopes, an_end_by_hand_waits_for_a_node_with_a_fast_clock_that_a_new_store_has_not_met) {
   World world;
   world.store({3}, 1, "job");
