@@ -86,8 +86,8 @@ struct Call {
   bool is_conditional = false;
   bool misses_fast = false;
   bool is_inline = false;
-  bool inherits = false;      // its request leaves its attributes to the expected put
-  bool is_published = false;  // a node has served it as its primary copy
+  bool inherits = false;       // its request leaves its attributes to the expected put
+  Time published_at = kNever;  // when a node first served it as its primary copy
   Time may_expire_at = kNever;
   uint64_t if_version = 0;
   std::optional<uint32_t> expected{};  // the put whose version it names; nothing: version 0

@@ -108,10 +108,9 @@ class Promises : private Exceptions {
   // moves only the put that it shows, and only to a node without another one.
   void check_stop(const Call& put, const Holders& after, const StopChance& stop) {
     const Time at = after.since;
-    // check_copies_at_answer() judges a put that was still being made.
-    if (put.is_ok() && at < put.end && after.nodes != 0) return;
-    const bool stands = put.is_ok() || (put.attributes.is_replacing && !put.has_failed_cleanly() &&
-                                        (put.is_published || after.nodes == 0));
+    // A write goes on without a holder that stops. check_copies_at_answer() judges the result.
+    if (at < (put.is_ok() ? put.end : put.published_at) && after.nodes != 0) return;
+    const bool stands = put.is_ok() || (put.attributes.is_replacing && !put.has_failed_cleanly());
     const auto is_rival = [&](const Call* other) {
       const bool is_replaced = put.attributes.is_replacing &&
                                other->sealed_version < put.sealed_version &&
@@ -150,7 +149,7 @@ class Promises : private Exceptions {
   // A put that is only being filled, or waits for its turn, may never exist.
   void check_refusal(const Call& put) {
     const bool has_cause = std::ranges::any_of(puts_of(put.name), [&](const Call* other) {
-      const bool may_have_stood = other->is_published || !other->has_failed_cleanly();
+      const bool may_have_stood = other->published_at != kNever || !other->has_failed_cleanly();
       return other != &put && other->begin < put.end && (may_have_stood || put.misses_fast);
     });
     if (!has_cause) report("a refused put's name has existed", put, answer_text(put));

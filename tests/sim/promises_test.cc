@@ -332,11 +332,13 @@ TEST_F(Checker, a_stop_loses_a_put_only_without_a_chance_or_beside_a_rival) {
 TEST_F(Checker, a_stop_leaves_as_many_replicas_as_there_are_takers) {
   Call& first = unknown(replace());
   first.attributes.replicas = 2;
-  first.is_published = true;
+  first.published_at = first.end;
   first.holders.push_back({later(), only(2), 0, true, StopChance{first.end, only(2)}});
   EXPECT_EQ(broken(), Broken{});
   first.holders.back().stop = StopChance{first.end, only(2) | only(3)};
   EXPECT_EQ(broken(), Broken{"a stop loses nothing"});
+  first.published_at = later();  // the write has gone on without that holder
+  EXPECT_EQ(broken(), Broken{});
 }
 
 TEST_F(Checker, rejects_a_second_put_of_a_name) {

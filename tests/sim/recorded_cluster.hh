@@ -625,7 +625,8 @@ class RecordedCluster {
       if (!sight || !sight->sealed || !is_recorded(sight->placement.attributes)) continue;
       const Placement& each = sight->placement;
       const bool is_primary = each.role == CopyRole::kPrimary;
-      history.calls.at(RecordedCalls::put_of(node.bytes(each))).is_published |= is_primary;
+      Time& published_at = history.calls.at(RecordedCalls::put_of(node.bytes(each))).published_at;
+      if (is_primary) published_at = std::min(published_at, last_);
       visit(node.bytes(each), each.version, is_primary);
     }
   }
@@ -670,9 +671,9 @@ class RecordedCluster {
     for (const uint32_t gone : nodes_in(last.nodes & ~holders.nodes)) {
       const Node& node = nodes_[gone];
       // While the node runs, only a removal takes the last copy, unless an heir has just died.
-      const bool is_by_stop = cluster.has(gone)
-                                  ? holders.nodes != 0 || (last.is_by_kill && put.is_published)
-                                  : holders.is_by_kill;
+      const bool is_by_stop =
+          cluster.has(gone) ? holders.nodes != 0 || (last.is_by_kill && put.published_at != kNever)
+                            : holders.is_by_kill;
       if (!node.stop_watch || !is_by_stop) continue;
       holders.is_by_kill =
           std::popcount(put.attributes.is_durable ? holders.stored : holders.nodes) <
