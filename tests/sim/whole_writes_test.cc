@@ -59,7 +59,9 @@ class Site {
   Outcome outcome(Asked asked) { return node(asked.node).await(asked.tag).completion.outcome; }
 
   Asked begin_replace(uint32_t at, uint32_t value, Attributes attributes = {},
-                      Inherits inherits = 0) {
+                      Inherits inherits = 0, Version if_version = 0) {
+    const uint64_t flags = uint64_t{inherits} << PutTerms::kInheritsShift |
+                           (if_version != 0 ? PutTerms::kIfVersion : 0);
     attributes.name = name;
     attributes.is_replacing = true;
     node(at).stage(std::as_bytes(std::span(&value, 1)));
@@ -70,7 +72,7 @@ class Site {
                                  .timeout_ms = kTimeoutMs,
                                  .attributes = AttributesRef(attributes),
                                  .scope_name = attributes.scope != kNoScope ? "job" : "",
-                                 .terms = {0, uint64_t{inherits} << PutTerms::kInheritsShift}});
+                                 .terms = {if_version, flags}});
   }
   void replace(uint32_t at, uint32_t value, const Attributes& attributes = {},
                Inherits inherits = 0) {
@@ -465,6 +467,26 @@ TEST(DecidedPut, takes_all_old_copies_or_none_when_its_scope_ends) {
     site.outcome(site.begin_replace(1, 2, {.scope = job}));
     site.cluster.run_ms(100);
     EXPECT_EQ(site.read(1), site.read(3)) << steps;
+  }
+}
+
+// The leader still shows the old value, because its holder's reports are late.
+TEST(Step, does_not_outlive_the_scope_or_ttl_of_the_value_that_it_builds_on) {
+  const ScopeId job = scope_id_of("job");
+  for (const Attributes& old : {Attributes{.scope = job}, Attributes{.ttl_ms = 200}}) {
+    Site site(1, false);
+    ASSERT_EQ(site.outcome(site.ask(1, op::OpenScope{"job"})), Outcome::kOk);
+    site.replace(1, 1, old);
+    const Version version = site.node(1).store.look_up(site.id)->placement.version;
+    site.cluster.run_ms(50);
+    site.cluster.hold_reports(1, true);
+    site.ask(3, op::EndScope{job});
+    site.cluster.run_ms(250);
+    const Asked step = site.begin_replace(2, 2, {}, kInheritAllButTtl | kInheritTtl, version);
+    site.cluster.run_ms(50);
+    site.cluster.hold_reports(1, false);
+    EXPECT_EQ(site.outcome(step), Outcome::kExists) << old.ttl_ms;
+    EXPECT_EQ(site.read(3), kAbsent) << old.ttl_ms;
   }
 }
 

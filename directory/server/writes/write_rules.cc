@@ -132,8 +132,11 @@ Verdict WriteRules::check_inheritance(const Claim& claim, const Located& shown) 
     if (const NodeId silent = awaited_holder(claim.id)) return {.kind = kAwaiting, .node = silent};
     if (state_.holdings().may_miss(claim.id)) return {.kind = kAwaiting};
   }
-  if (old == nullptr || missing_.is_freed(*old))
+  if (old == nullptr || missing_.is_freed(*old)) {
+    // A step from a value whose scope or TTL has ended would outlive that end.
+    if (old != nullptr && claim.condition) return {.kind = kBusy};
     return {.kind = claim.basis == 0 ? kGranted : kInherit};
+  }
   const bool keeps_ttl = (claim.inherits & kInheritTtl) != 0 && old->attributes->ttl_ms != 0;
   if (inherit(claim.attributes, claim.inherits, old->attributes) == claim.attributes &&
       (!keeps_ttl || claim.basis == old->version)) {
@@ -199,8 +202,8 @@ Parties WriteRules::parties_of(NodeId writer, const Claim& claim, const Tombston
     if (older.covers(held.put) && !members.has_listed(node)) add(node);
   }
   if (claim.needs_free_name()) return parties;
-  // The table hides a removed put of its inventory at once, but it may read that under its old
-  // lease.
+  // The table hides a removed put of an inventory at once, but its member may still read that put
+  // under its old lease.
   for (const NodeId node : members.linked_unsynced()) {
     if (members.has_listed(node)) add(node);
   }
