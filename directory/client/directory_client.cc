@@ -502,10 +502,8 @@ void DirectoryClient::send_subscriptions() {
   // A delete finds a pulled copy by its report, or else by the subscription.
   if (!subscriptions_.can_join() && has_leader() && !asked_->has_sent(asked_->reported())) {
     hurry_reports();
-    holds_leaving_ = !asked_->is_listing();
-    if (holds_leaving_) return;
-    // An inventory may be long. It is enough that the leader hears of its end after these reports.
-    for (auto& message : after_reports_) message.reported = asked_->reported();
+    holds_leaving_ = true;
+    return;
   }
   if (subscriptions_.has_untold()) {
     const SubscriptionSet::Batch& batch = subscriptions_.take_untold(wire::kIdsMax);
