@@ -399,7 +399,9 @@ bool MemberService::has_all_removals() const {
 // may have received a copy of it since. A delete of this epoch has removed all puts that the leader
 // knew. After one of an earlier epoch, the copies of an absent member prove nothing.
 Tombstone MemberService::spare_survivors(Tombstone tombstone, bool is_of_this_epoch) {
-  if (tombstone.names_put()) return tombstone;
+  // The table shows a writer's old copy until the end of its turn.
+  if (tombstone.names_put() || state_.holdings().turns().is_removing(tombstone.id))
+    return tombstone;
   const auto spare = [&tombstone](Version put) {
     if (put == 0 || !tombstone.covers(put)) return;
     if (tombstone.spared == 0) {
