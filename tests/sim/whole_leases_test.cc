@@ -198,29 +198,6 @@ TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
   EXPECT_FALSE(hits(2));
 }
 
-// Wherever in its inventory the get and its subscription end.
-TEST_F(Leases, a_write_finds_the_copy_that_a_member_has_fetched_during_its_inventory) {
-  const std::string link = address_of(2) + "/directory";
-  for (uint32_t steps = 0; steps < 30; steps++) {
-    cluster.network.is_lockstep = false;
-    share();
-    ms_of_delete(1);
-    ASSERT_EQ(put(1), Outcome::kOk);
-    cluster.kill_directory();
-    cluster.start_directory();
-    cluster.network.set_partition(link, "directory:1", true);
-    cluster.run_ms(1'000);
-    const Asked erased = ask(1, op::Delete{id});
-    const Asked get = begin_get(2);
-    cluster.network.set_partition(link, "directory:1", false);
-    cluster.network.is_lockstep = true;
-    cluster.step_ns = (1 + steps) * kMs / 2;
-    await(get);
-    ASSERT_EQ(outcome(erased), Outcome::kOk);
-    ASSERT_FALSE(hits(2)) << steps;
-  }
-}
-
 TEST_F(Leases, so_does_a_member_that_has_published_its_replica_and_not_said_so) {
   const Asked replace{1, node(1).begin_put(id, {}, {.replicas = 3, .is_replacing = true})};
   ASSERT_TRUE(cluster.run_until([&] { return hits(2); }));
@@ -228,6 +205,44 @@ TEST_F(Leases, so_does_a_member_that_has_published_its_replica_and_not_said_so) 
   await(replace);
   ms_of_delete(3);
   EXPECT_FALSE(hits(2));
+}
+
+TEST_F(Leases, a_reader_that_returns_while_its_removal_is_being_stored_applies_it) {
+  share();
+  cluster.decisions().commit_delay_ns = 5'000 * kMs;
+  part(2);
+  const Asked replace{1, node(1).begin_put(id, {}, {.is_replacing = true}, 30'000)};
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.directory_state().removals().owed_count(); }));
+  part(2, false);
+  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership.is_welcome(); }));
+  cluster.run_ms(100);
+  ASSERT_EQ(answer(replace), nullptr);
+  EXPECT_FALSE(node(2).holds(id));
+  EXPECT_EQ(outcome(replace), Outcome::kOk);
+}
+
+// It has said goodbye, so no write waits for it. A prefetch needs no lease.
+TEST_F(Leases, a_replace_reaches_what_a_member_fetches_while_it_joins_after_a_stop) {
+  for (uint32_t steps = 0; steps < 40; steps++) {
+    cluster.network.is_lockstep = false;
+    ms_of_delete(1);
+    ASSERT_EQ(put(1), Outcome::kOk);
+    const Version old = node(1).store.look_up(id)->placement.version;
+    cluster.stop_node(2);
+    start(2);
+    cluster.network.is_lockstep = true;
+    ask(2, op::Prefetch{id, 1'000});
+    for (uint32_t step = 0; step < steps; step++) cluster.step();
+    const Asked replace{1, node(1).begin_put(id, {}, {.is_replacing = true})};
+    ASSERT_TRUE(cluster.run_until([&] { return answer(replace) != nullptr; }));
+    cluster.hold_reports(1, true);
+    const auto hits_old = [&] {
+      const std::optional<Placement> hit = node(2).hit(id, cluster.now_ns());
+      return hit && hit->version == old;
+    };
+    EXPECT_FALSE(cluster.run_until(hits_old, 300)) << steps;
+    cluster.hold_reports(1, false);
+  }
 }
 
 TEST_F(Leases, the_end_of_a_scope_waits_only_for_the_holders_of_its_objects) {

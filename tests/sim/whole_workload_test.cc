@@ -412,7 +412,11 @@ class RandomRun {
         clients_.begin_step(node, name);
         run_until([&] { return site_.calls.open_calls() == 0; });
         const Call& last = site_.history.calls.back();
-        return last.kind == Call::Kind::kPut && last.is_ok();
+        // A scale-in may have left too few nodes with storage for what the step inherits.
+        const bool lacks_storage =
+            last.attributes.is_durable &&
+            last.attributes.replicas > std::popcount(site_.living() & site_.history.with_storage);
+        return last.kind == Call::Kind::kPut && (last.is_ok() || lacks_storage);
       };
       if (steps()) continue;
       run_for(500 * kMs);

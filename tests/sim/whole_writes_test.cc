@@ -438,6 +438,24 @@ TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {
   EXPECT_EQ(site.count_holders(), 2U);
 }
 
+// Node 4 does not join the next leader, which therefore cannot finish the write at once.
+TEST(HoldersDeath, before_a_new_leader_has_finished_its_replace_leaves_the_name_lost) {
+  Site site(1, false);
+  site.replace(3, 1);
+  site.cluster.network.is_lockstep = true;
+  site.cluster.run_ms(100);
+  site.begin_replace(1, 2);
+  ASSERT_TRUE(site.cluster.run_until([&] { return !site.node(3).holds(site.id); }));
+  site.cluster.kill_directory();
+  site.cluster.kill_node(4);
+  site.cluster.start_directory();
+  site.cluster.run_ms(3'000);
+  site.cluster.kill_node(1);
+  const op::Get get{
+      .id = site.id, .timeout_ms = 50'000, .pin_cell = 0, .hints = {.if_exists = true}};
+  EXPECT_EQ(site.outcome(site.ask(2, get)), Outcome::kLost);
+}
+
 TEST(DecidedPut, is_never_linked_after_the_end_of_its_scope) {
   const ScopeId job = scope_id_of("job");
   for (uint32_t steps = 0;; steps++) {
@@ -488,6 +506,21 @@ TEST(Step, does_not_outlive_the_scope_or_ttl_of_the_value_that_it_builds_on) {
     EXPECT_EQ(site.outcome(step), Outcome::kExists) << old.ttl_ms;
     EXPECT_EQ(site.read(3), kAbsent) << old.ttl_ms;
   }
+}
+
+TEST(ReplicatedPut, deletes_no_value_of_a_node_that_a_new_store_has_not_met) {
+  Site site(1, false);
+  ASSERT_TRUE(site.node(1).put(site.id, whole_content(1, 4)));
+  site.cluster.hold_reports(1, true);
+  for (uint32_t at = 2; at <= kNodes; at++) site.cluster.kill_node(at);
+  site.cluster.kill_directory();
+  site.cluster.decisions().wipe();
+  site.cluster.start_directory();
+  for (uint32_t at = 2; at <= kNodes; at++) site.cluster.start_node(at);
+  ASSERT_TRUE(site.node(2).put(site.id, whole_content(1, 8), {.replicas = 2}));
+  site.cluster.hold_reports(1, false);
+  site.cluster.run_ms(15'000);
+  EXPECT_TRUE(site.node(1).parts().is_withheld(site.id));
 }
 
 TEST(ReplicatedPut, returns_when_all_its_holders_show_it) {

@@ -17,6 +17,10 @@ ObjectShape claimed_shape(const writes::Claim& claim, Version version) {
   return {claim.data_bytes, claim.metadata_bytes, 0, version, claim.attributes};
 }
 
+writes::Order revoke_for(const writes::Claim& claim) {
+  return claim.is_delete() ? writes::Order::kDeleted : writes::Order::kReplaced;
+}
+
 }  // namespace
 
 WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberService& members,
@@ -287,6 +291,7 @@ WriteService::Verdict WriteService::begin(NodeId writer, Claim& claim) {
       due_.push_back(id);
       return {.kind = kRevoking};
     }
+    revoke_at_joining(claim, {id, state_.clock().now()});
   }
   grant_short(writer, claim, std::move(shown));
   return {};
@@ -445,8 +450,12 @@ bool WriteService::revoke(Write& write) {
 
   if (!std::exchange(write.has_revoked, true)) {
     hold_answers(write);
-    if (may_have_value) write.sync = begin_sync();
-    state_.removals().remember(older, write.writer, state_.now_ns());
+    // A put deletes no value that the leader does not know. That one gives way if it shows up.
+    if (may_have_value) {
+      write.sync = begin_sync();
+      revoke_at_joining(write.claim, older);
+      state_.removals().remember(older, write.writer, state_.now_ns());
+    }
   }
   Parties parties = rules_.parties_of(write.writer, write.claim, older);
   // Its holders may have removed an older record, and not durably.
@@ -493,8 +502,15 @@ void WriteService::revoke_at(NodeId node, Write& write, const Tombstone& older) 
   if (has_node(write.revoked, node)) return;
   write.revoked.push_back(node);
   write.revokes++;
-  const auto kind = write.claim.is_delete() ? writes::Order::kDeleted : writes::Order::kReplaced;
-  queues_.add(node, {{older}, kind, write.number});
+  queues_.add(node, {{older}, revoke_for(write.claim), write.number});
+}
+
+// Such a member may be pulling the put. It applies all orders before its admission, so the write
+// does not wait for it.
+void WriteService::revoke_at_joining(const Claim& claim, const Tombstone& older) {
+  for (const NodeId node : state_.members().linked_unsynced()) {
+    if (!state_.members().has_listed(node)) queues_.add(node, {{older}, revoke_for(claim)});
+  }
 }
 
 // The older puts are deleted from now on, also if their copies are reported later.
@@ -585,9 +601,10 @@ void WriteService::abort(Write& write, std::optional<Verdict> verdict) {
 
 void WriteService::finish(Write& write) {
   const ObjectId id = write.claim.id;
-  // The old value is gone, and the new one went with its last holder.
-  const bool is_missing = write.left != kNoNode && write.has_revoked && !write.claim.is_delete() &&
-                          !state_.holdings().has_put(id);
+  // This leader or an earlier one has revoked the old value, and the new one went with its last
+  // holder.
+  const bool is_missing = write.left != kNoNode && (write.has_revoked || write.is_resumed) &&
+                          !write.claim.is_delete() && !state_.holdings().has_put(id);
   if (is_missing)
     missing_.note_unreported(id, claimed_shape(write.claim, write.version), write.left);
   // The reconciler has counted on the copies of all holders.

@@ -132,6 +132,7 @@ class WriteService : public DirectoryService {
   bool revoke(Write& write);
   void hold_answers(const Write& write);
   void revoke_at(NodeId node, Write& write, const Tombstone& older);
+  void revoke_at_joining(const Claim& claim, const Tombstone& older);
   void hide(Write& write, const Tombstone& older);
   [[nodiscard]] static NodeId swapper_of(const Write& write);
   [[nodiscard]] uint64_t note_removal();
