@@ -618,7 +618,11 @@ class RecordedCluster {
     for (const directory::PutName& put : node.service.parts().staged.all()) {
       const Placement& each = *node.service.parts().staged.find(put);
       if (!is_recorded(each.attributes)) continue;
-      visit(node.bytes(each), put.version, true);
+      // The write has gone on without this node, which drops its copy when it joins.
+      const bool is_left_out =
+          history.calls.at(RecordedCalls::put_of(node.bytes(each))).published_at != kNever &&
+          !node.parts().cluster->write_link.holdership().decided().contains(put);
+      if (!is_left_out) visit(node.bytes(each), put.version, true);
     }
     for (uint32_t slot = 0; slot < node.store.table().first_unused(); slot++) {
       const auto sight = node.store.look_at_slot(slot);

@@ -119,6 +119,19 @@ TEST_F(WholeGaps, a_missing_object_that_has_expired_is_no_gap) {
   EXPECT_EQ(page({.count_max = 99}).gaps, 0U);
 }
 
+TEST_F(WholeGaps, nor_is_one_whose_scope_has_ended) {
+  WholeNode& opener = cluster_.node(1);
+  opener.await(opener.ask(op::OpenScope{"job"}));
+  ASSERT_TRUE(cluster_.node(3).put(whole_id(1), {}, {.scope = scope_id_of("job")}));
+  ASSERT_TRUE(cluster_.settle());
+  cluster_.node(3).freeze(true);
+  cluster_.run_ms(1500);
+  EXPECT_EQ(page({.count_max = 99}).gaps, kGapMissing);
+  opener.ask(op::EndScope{scope_id_of("job")});
+  cluster_.run_ms(500);
+  EXPECT_EQ(page({.count_max = 99}).gaps, 0U);
+}
+
 TEST_F(WholeGaps, a_first_page_tells_that_a_turn_has_not_ended) {
   put(2, "a/1");
   cluster_.node(3).freeze(true);

@@ -199,22 +199,26 @@ TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
 }
 
 TEST_F(Leases, so_does_a_member_that_has_published_its_replica_and_not_said_so) {
-  const Asked replace{1, node(1).begin_put(id, {}, {.replicas = 3, .is_replacing = true})};
+  cluster.network.is_lockstep = true;
+  node(1).begin_put(id, {}, {.replicas = 3, .is_replacing = true});
   ASSERT_TRUE(cluster.run_until([&] { return hits(2); }));
-  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", true);
-  await(replace);
+  part(2);
+  cluster.run_ms(2'000);
   ms_of_delete(3);
   EXPECT_FALSE(hits(2));
 }
 
 TEST_F(Leases, a_reader_that_returns_while_its_removal_is_being_stored_applies_it) {
   share();
-  cluster.decisions().commit_delay_ns = 5'000 * kMs;
+  cluster.decisions().commit_delay_ns = 8'000 * kMs;
+  cluster.network.silent_steps_max = 500;  // so the revoke is lost with the connection
   part(2);
   const Asked replace{1, node(1).begin_put(id, {}, {.is_replacing = true}, 30'000)};
   ASSERT_TRUE(cluster.run_until([&] { return cluster.directory_state().removals().owed_count(); }));
+  ASSERT_TRUE(node(2).holds(id));
   part(2, false);
-  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership.is_welcome(); }));
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.directory_state().members().find(2)->is_linked(); }));
   cluster.run_ms(100);
   ASSERT_EQ(answer(replace), nullptr);
   EXPECT_FALSE(node(2).holds(id));
@@ -223,26 +227,20 @@ TEST_F(Leases, a_reader_that_returns_while_its_removal_is_being_stored_applies_i
 
 // It has said goodbye, so no write waits for it. A prefetch needs no lease.
 TEST_F(Leases, a_replace_reaches_what_a_member_fetches_while_it_joins_after_a_stop) {
-  for (uint32_t steps = 0; steps < 40; steps++) {
-    cluster.network.is_lockstep = false;
-    ms_of_delete(1);
-    ASSERT_EQ(put(1), Outcome::kOk);
-    const Version old = node(1).store.look_up(id)->placement.version;
-    cluster.stop_node(2);
-    start(2);
-    cluster.network.is_lockstep = true;
-    ask(2, op::Prefetch{id, 1'000});
-    for (uint32_t step = 0; step < steps; step++) cluster.step();
-    const Asked replace{1, node(1).begin_put(id, {}, {.is_replacing = true})};
-    ASSERT_TRUE(cluster.run_until([&] { return answer(replace) != nullptr; }));
-    cluster.hold_reports(1, true);
-    const auto hits_old = [&] {
-      const std::optional<Placement> hit = node(2).hit(id, cluster.now_ns());
-      return hit && hit->version == old;
-    };
-    EXPECT_FALSE(cluster.run_until(hits_old, 300)) << steps;
-    cluster.hold_reports(1, false);
-  }
+  ms_of_delete(1);  // a store notes its first removal
+  ASSERT_EQ(put(1), Outcome::kOk);
+  cluster.stop_node(2);
+  cluster.run_ms(100);
+  start(2);
+  cluster.network.is_lockstep = true;
+  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership.is_welcome(); }));
+  cluster.hold_reports(2, true);
+  ASSERT_TRUE(node(2).plant(id, whole_content(1, kBytes)));  // as a pull that is not reported yet
+  cluster.run_ms(10);
+  ASSERT_EQ(put(1, {.is_replacing = true}), Outcome::kOk);
+  cluster.run_ms(10);
+  ASSERT_FALSE(cluster.directory_state().members().has_listed(2));
+  EXPECT_FALSE(node(2).holds(id));
 }
 
 TEST_F(Leases, the_end_of_a_scope_waits_only_for_the_holders_of_its_objects) {
@@ -254,6 +252,29 @@ TEST_F(Leases, the_end_of_a_scope_waits_only_for_the_holders_of_its_objects) {
   EXPECT_LT(ms_of([&] { outcome(ask(3, op::EndScope{scope_id_of("other")})); }), 100);
   EXPECT_EQ(outcome(ask(3, op::EndScope{scope_id_of("held")})), Outcome::kOk);
   EXPECT_FALSE(hits(2));
+}
+
+// The stored loss names one holder, and the new put is gone when they return.
+TEST_F(Leases, a_put_of_a_lost_name_ends_the_old_value_on_all_its_lost_holders) {
+  for (const uint32_t number : {4U, 5U}) cluster.start_node(number);
+  ASSERT_TRUE(cluster.settle());
+  ASSERT_EQ(put(1, {.replicas = 2}), Outcome::kOk);
+  uint32_t other = 2;
+  while (!node(other).holds(id)) other++;
+  const uint32_t writer = other == 2 ? 3 : 2;
+  for (const uint32_t number : {1U, other}) part(number);
+  cluster.run_ms(15'000);
+  cluster.kill_directory();
+  cluster.start_directory();
+  cluster.run_ms(15'000);
+  ASSERT_EQ(get(writer), Outcome::kLost);
+  ASSERT_EQ(put(writer, {.ttl_ms = 100}), Outcome::kOk);
+  cluster.run_ms(1'000);
+  cluster.kill_directory();
+  cluster.start_directory();
+  for (const uint32_t number : {1U, other}) part(number, false);
+  cluster.run_ms(15'000);
+  EXPECT_EQ(get(writer), Outcome::kNotFound);
 }
 
 TEST_F(Leases, a_goodbye_ends_the_wait_and_all_reads) {

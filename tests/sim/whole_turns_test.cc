@@ -556,7 +556,7 @@ TEST_F(Turns, until_somebody_says_that_all_have_come) {
 
 TEST(StandbyAlone, never_calls_a_name_absent) {
   WholeCluster cluster(1, 2);
-  WholeNode& node = cluster.start_node(1);
+  WholeNode& node = cluster.start_node(1, {.allows_stale_reads = true});
   ASSERT_TRUE(cluster.settle());
   cluster.kill_directory(0);
   cluster.run_ms(15'000);

@@ -420,6 +420,18 @@ TEST(FrozenHolder, keeps_an_expired_name_from_being_absent_or_free) {
   }
 }
 
+TEST(FrozenHolder, of_a_readers_copy_keeps_the_name_from_being_free_too) {
+  Site site(1, false);
+  site.replace(3, 1, {.ttl_ms = 500});
+  ASSERT_EQ(site.read(1), 1U);
+  site.cluster.run_ms(100);
+  site.node(1).freeze(true);
+  site.cluster.run_ms(3'000);
+  ASSERT_TRUE(site.node(1).hit(site.id, site.cluster.now_ns()));
+  EXPECT_EQ(site.outcome(site.ask(2, op::Create{site.id, 8, 0, kTimeoutMs})), Outcome::kOk);
+  EXPECT_FALSE(site.node(1).hit(site.id, site.cluster.now_ns()));
+}
+
 // ---- the death of a holder ----------------------------------------------------------------------
 
 TEST(HoldersDeath, between_its_grant_and_its_report_is_repaired) {

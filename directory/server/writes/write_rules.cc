@@ -48,9 +48,13 @@ Verdict WriteRules::judge_put(NodeId writer, const Claim& claim, const Located& 
     return {.kind = kAwaiting, .node = missing->node};
   const UserId owner = missing->attributes->owner;
   if (!claim.access.may_change(owner)) return {.kind = kNotOwner, .owner = owner};
-  // The lost put is removed by its holder's list, which this leader may lack.
-  if (members.is_absent(missing->node) && !members.find(missing->node)->held.contains(id))
-    members.note_held(missing->node, id, *missing);
+  // The lost put is removed by its holders' lists, which this leader may lack.
+  const auto note = [&](NodeId node) {
+    if (members.is_absent(node) && !members.find(node)->held.contains(id))
+      members.note_held(node, id, *missing);
+  };
+  note(missing->node);
+  std::ranges::for_each(members.unreported(), note);
   return {};
 }
 
