@@ -399,6 +399,74 @@ TEST(LeaderRestart, at_any_moment_of_a_delete_lets_it_finish) {
   restart_the_leader_at_each_step(std::nullopt);
 }
 
+// ---- decided writes -----------------------------------------------------------------------------
+
+// Node 1 has decided to replace the value of node 2, which has given it up. The grant has not come.
+class RevokedValue : public testing::Test, protected Site {
+ protected:
+  RevokedValue() : Site(1, false) {
+    replace(2, 1);
+    cluster.run_ms(100);
+    cluster.network.is_lockstep = true;
+    write = begin_replace(1, 2);
+    EXPECT_TRUE(cluster.run_until([&] { return !node(2).holds(id); }));
+    cluster.network.silent_steps_max = 200;
+    part_writer(true);
+  }
+  void part_writer(bool is_parted) {
+    cluster.network.set_dropping(address_of(1), "directory:1", is_parted);
+    cluster.network.set_dropping("directory:1", address_of(1), is_parted);
+  }
+  Asked begin_put(uint32_t at, uint32_t value) {
+    return {at, node(at).begin_put(id, std::as_bytes(std::span(&value, 1)), {}, kTimeoutMs)};
+  }
+
+  Asked write{};
+};
+
+TEST_F(RevokedValue, leaves_no_free_name_for_a_put_that_reaches_the_next_leader_first) {
+  cluster.start_directory();
+  const Asked put = begin_put(3, 3);
+  cluster.run_ms(1'000);
+  part_writer(false);
+  EXPECT_EQ(outcome(put), Outcome::kExists);
+  EXPECT_EQ(read(kNodes), 2U);
+}
+
+TEST_F(RevokedValue, is_not_replaced_late_if_its_name_has_been_put_again) {
+  ASSERT_EQ(outcome(begin_put(3, 3)), Outcome::kOk);
+  part_writer(false);
+  EXPECT_FALSE(cluster.run_until([&] { return node(1).holds(id); }, 5'000));
+  EXPECT_EQ(read(1), 3U);
+}
+
+TEST(DecidedReplace, revokes_nothing_before_all_its_holders_have_decided) {
+  for (uint32_t seed = 1; seed <= 30; seed++) {
+    Site site(seed, false);
+    site.replace(kNodes, 1);
+    const Asked write = site.begin_replace(1, 2, {.replicas = 3});
+    ASSERT_TRUE(site.cluster.run_until([&] { return !site.node(kNodes).holds(site.id); }));
+    for (uint32_t at = 1; at <= kNodes; at++) {
+      NodeParts& parts = site.node(at).parts();
+      EXPECT_EQ(parts.staged.all().size(), parts.cluster->write_link.holdership().decided().size())
+          << seed;
+    }
+    EXPECT_EQ(site.outcome(write), Outcome::kOk);
+  }
+}
+
+TEST(DecidedReplace, keeps_its_turn_after_its_writers_crash_until_the_revokes_are_answered) {
+  Site site(1, false);
+  site.replace(2, 1);
+  site.cluster.run_ms(100);
+  site.node(2).freeze(true);
+  site.begin_replace(1, 2);
+  site.cluster.run_ms(20);
+  site.cluster.start_node(1);
+  ASSERT_EQ(site.outcome(site.begin_delete(3)), Outcome::kOk);
+  EXPECT_FALSE(site.node(2).hit(site.id, site.cluster.now_ns()));
+}
+
 // ---- a frozen holder ----------------------------------------------------------------------------
 
 // A frozen daemon frees nothing, so its clients read past the TTL until the lease ends.
