@@ -467,6 +467,23 @@ TEST(DecidedReplace, keeps_its_turn_after_its_writers_crash_until_the_revokes_ar
   EXPECT_FALSE(site.node(2).hit(site.id, site.cluster.now_ns()));
 }
 
+TEST(DecidedReplace, is_resumed_by_its_commit_when_all_daemons_have_died) {
+  Site site;
+  site.replace(2, 1, {.is_durable = true});
+  site.cluster.run_ms(100);
+  site.node(2).freeze(true);  // so it keeps its record
+  site.begin_replace(1, 2, {.is_durable = true});
+  ASSERT_TRUE(site.cluster.run_until(
+      [&] { return site.cluster.decisions().entries(directory::DecisionTable::kCommits) > 0; }));
+  site.cluster.start_directory();
+  for (uint32_t at = 1; at <= kNodes; at++)
+    site.cluster.start_node(at,
+                            {.disk = &site.disks.at(at), .journal_disk = &site.journals.at(at)});
+  ASSERT_TRUE(site.cluster.run_until([&] { return site.node(1).holds(site.id); }));
+  EXPECT_FALSE(site.node(2).holds(site.id));
+  EXPECT_EQ(site.read(2), 2U);
+}
+
 // ---- a frozen holder ----------------------------------------------------------------------------
 
 // A frozen daemon frees nothing, so its clients read past the TTL until the lease ends.
@@ -498,6 +515,27 @@ TEST(FrozenHolder, of_a_readers_copy_keeps_the_name_from_being_free_too) {
   ASSERT_TRUE(site.node(1).hit(site.id, site.cluster.now_ns()));
   EXPECT_EQ(site.outcome(site.ask(2, op::Create{site.id, 8, 0, kTimeoutMs})), Outcome::kOk);
   EXPECT_FALSE(site.node(1).hit(site.id, site.cluster.now_ns()));
+}
+
+TEST(FrozenHolder, of_a_repaired_copy_that_it_has_not_reported_holds_up_a_delete) {
+  Site site(1, false);
+  site.replace(1, 1, {.replicas = 2});
+  const auto other_holder = [&] {
+    for (uint32_t at = 2; at <= kNodes; at++) {
+      if (site.cluster.has(at) && site.node(at).holds(site.id)) return at;
+    }
+    return 0U;
+  };
+  site.cluster.kill_node(other_holder());
+  site.cluster.network.is_lockstep = true;
+  ASSERT_TRUE(site.cluster.run_until([&] { return other_holder() != 0; }));
+  const uint32_t heir = other_holder();
+  site.cluster.hold_reports(heir, true);
+  site.node(heir).freeze(true);
+  site.cluster.run_ms(2'000);
+  ASSERT_TRUE(site.node(heir).hit(site.id, site.cluster.now_ns()));
+  ASSERT_EQ(site.outcome(site.begin_delete(1)), Outcome::kOk);
+  EXPECT_FALSE(site.node(heir).hit(site.id, site.cluster.now_ns()));
 }
 
 // ---- the death of a holder ----------------------------------------------------------------------
