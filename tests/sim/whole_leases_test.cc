@@ -229,6 +229,7 @@ TEST_F(Leases, a_reader_that_returns_while_its_removal_is_being_stored_applies_i
 TEST_F(Leases, a_replace_reaches_what_a_member_fetches_while_it_joins_after_a_stop) {
   ms_of_delete(1);  // a store notes its first removal
   ASSERT_EQ(put(1), Outcome::kOk);
+  ASSERT_TRUE(node(2).put(whole_id(2), {}, {.is_durable = true}));  // so it stays a member
   cluster.stop_node(2);
   cluster.run_ms(100);
   start(2);
