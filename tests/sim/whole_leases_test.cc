@@ -194,6 +194,7 @@ TEST_F(Leases, so_does_a_member_that_has_fetched_it_while_it_joined_again) {
   ASSERT_EQ(outcome(get), Outcome::kOk);
   ASSERT_TRUE(hits(2));
   ASSERT_FALSE(leader.members().has_listed(2));
+  part(2);
   ms_of_delete(3);
   EXPECT_FALSE(hits(2));
 }
