@@ -279,6 +279,26 @@ TEST_F(Leases, a_put_of_a_lost_name_ends_the_old_value_on_all_its_lost_holders) 
   EXPECT_EQ(get(writer), Outcome::kNotFound);
 }
 
+TEST_F(Leases, a_delete_returns_only_when_the_removal_for_an_absent_holder_is_stored) {
+  ms_of_delete(1);  // a store notes its first removal
+  share();
+  part(2);
+  cluster.run_ms(15'000);
+  cluster.decisions().commit_delay_ns = 1'000 * kMs;
+  EXPECT_GE(ms_of_delete(3), 1'000);
+}
+
+TEST_F(Leases, stale_reads_release_no_record_of_a_node_that_has_not_joined_since_its_start) {
+  ASSERT_EQ(put(2, {.is_durable = true}), Outcome::kOk);
+  cluster.kill_node(2);
+  ms_of_delete(1);
+  part(2);
+  WholeNodeOptions options = options_of(2);
+  options.allows_stale_reads = true;
+  cluster.start_node(2, options);
+  EXPECT_EQ(get(2, 500), Outcome::kTimeout);
+}
+
 TEST_F(Leases, a_goodbye_ends_the_wait_and_all_reads) {
   share();
   node(2).begin_stop();

@@ -613,6 +613,23 @@ TEST_F(Replace, steps_and_deletes_of_a_known_put_do_not_wait_for_a_stalled_bysta
   }
 }
 
+TEST_F(Replace, a_delete_is_stored_for_a_joining_member_whose_copies_are_unknown) {
+  start_and_settle({1, 2, 3});
+  ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk);
+  cluster.kill_node(2);
+  cluster.start_directory();
+  cluster.run_ms(13'000);
+  cluster.network.is_lockstep = true;
+  start(2);
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.directory_state().members().find(2)->is_linked(); }));
+  node(2).freeze(true);
+  ASSERT_EQ(await(1, node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  cluster.start_directory();
+  start_and_settle({2});
+  expect_everywhere(0);
+}
+
 // The leader has forgotten what node 2 holds, and the delete meets each step of its return.
 TEST(ReplaceBesideAJoin, no_put_is_refused_for_a_deleted_one_that_the_returning_node_has_listed) {
   for (uint64_t run = 0; run < 120; run++) {
