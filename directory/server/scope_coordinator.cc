@@ -61,7 +61,7 @@ void ScopeCoordinator::advance() {
   advanced_ns_ = clock_.now_ns();
   awake_ns_ += passed_ns;
   if (cluster_.hears_majority()) majority_ns_ += passed_ns;
-  // No new member can join and report its uses meanwhile.
+  // While the store fails, no new member can join and report its uses.
   if (decisions_.is_failing()) inherited_report_ns_ = awake_ns_;
 }
 

@@ -137,7 +137,7 @@ Verdict WriteRules::check_inheritance(const Claim& claim, const Located& shown) 
     if (state_.holdings().may_miss(claim.id)) return {.kind = kAwaiting};
   }
   if (old == nullptr || missing_.is_freed(*old)) {
-    // A step from a value whose scope or TTL has ended would outlive that end.
+    // A compare-and-set that inherited nothing would outlive the old value's scope or TTL.
     if (old != nullptr && claim.condition) return {.kind = kBusy};
     return {.kind = claim.basis == 0 ? kGranted : kInherit};
   }

@@ -505,8 +505,8 @@ void WriteService::revoke_at(NodeId node, Write& write, const Tombstone& older) 
   queues_.add(node, {{older}, revoke_for(write.claim), write.number});
 }
 
-// Such a member may be pulling the put. It applies all orders before its admission, so the write
-// does not wait for it.
+// A member that has not listed its copies may be pulling the put. It applies all orders before its
+// admission, so the write does not wait for it.
 void WriteService::revoke_at_joining(const Claim& claim, const Tombstone& older) {
   for (const NodeId node : state_.members().linked_unsynced()) {
     if (!state_.members().has_listed(node)) queues_.add(node, {{older}, revoke_for(claim)});
