@@ -14,6 +14,7 @@ constexpr uint8_t kCacheByte = 2;
 constexpr uint8_t kDurableExtension = 1 | kRequiredExtension;
 constexpr uint8_t kOwnerExtension = 2;
 constexpr uint8_t kReplacingExtension = 3;
+constexpr uint8_t kModeExtension = 4;
 
 std::string_view characters_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -36,7 +37,10 @@ bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
       if (attributes.owner == kNoUser) return false;
     } else if (tag == kReplacingExtension && value_bytes == 0) {
       attributes.is_replacing = true;
-    } else if (tag >= kRequiredExtension || number <= kReplacingExtension) {
+    } else if (tag == kModeExtension && value_bytes == sizeof attributes.mode) {
+      attributes.mode = ByteReader(value).u16();
+      if (attributes.mode == 0) return false;
+    } else if (tag >= kRequiredExtension || number <= kModeExtension) {
       return false;
     } else {
       unknown += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
@@ -110,6 +114,7 @@ void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (attributes->owner != kNoUser)
     out.u8(kOwnerExtension).u8(sizeof(UserId)).u32(attributes->owner);
   if (attributes->is_replacing) out.u8(kReplacingExtension).u8(0);
+  if (attributes->mode != 0) out.u8(kModeExtension).u8(sizeof(uint16_t)).u16(attributes->mode);
   out.raw(std::as_bytes(std::span(attributes->unknown_extensions.view())));
   out.raw(std::as_bytes(std::span(attributes->name)));
 }

@@ -72,6 +72,7 @@ struct Attributes {
   RareBytes unknown_extensions{};
   bool is_durable = false;    // each replica is in storage; only with kKeep
   bool is_replacing = false;  // it supersedes all older puts of its id
+  uint16_t mode = 0;          // of a file, as in struct stat; 0: none
 
   bool is_valid() const;
   friend bool operator==(const Attributes&, const Attributes&) = default;
@@ -138,6 +139,7 @@ class AttributesRef {
 //   tag 1, required   durable; no value
 //   tag 2             the owner, u32
 //   tag 3             replacing; no value
+//   tag 4             the mode of a file, u16
 //
 // Empty attributes take no bytes, and every value has exactly one encoding.
 inline constexpr uint8_t kRequiredExtension = 0x80;
@@ -153,6 +155,7 @@ inline size_t extensions_bytes(const Attributes& attributes) {
   return (attributes.is_durable ? kExtensionHeadBytes : 0) +
          (attributes.is_replacing ? kExtensionHeadBytes : 0) +
          (attributes.owner != kNoUser ? kOwnerExtensionBytes : 0) +
+         (attributes.mode != 0 ? kExtensionHeadBytes + sizeof attributes.mode : 0) +
          attributes.unknown_extensions.size();
 }
 inline size_t encoded_bytes(const AttributesRef& attributes) {

@@ -11,7 +11,7 @@ namespace {
 // With the largest batch and the page's head, this stays below the 63 KiB of a topic's message.
 constexpr size_t kFullPageBytes = size_t{48} * 1024;
 constexpr uint32_t kPageBatchMax = 64;
-constexpr size_t kListedFixedBytes = 53;
+constexpr size_t kListedFixedBytes = 55;
 
 void write_cursor(const ListCursor& cursor, ByteWriter& out) {
   out.choice(cursor.part).u32(cursor.position).u64(cursor.epoch).text(cursor.after);
@@ -24,16 +24,12 @@ ListCursor read_cursor(ByteReader& in) {
           .after = in.text(kNameBytesMax)};
 }
 
-bool has_last_node(ListedState state) {
-  return state == ListedState::kLost || state == ListedState::kMissing;
-}
-
 void write_listed(const ListedObject& object, ByteWriter& out) {
   out.id(object.id).choice(object.state).u64(object.data_bytes).u32(object.metadata_bytes);
   out.u32(object.copies).u64(object.generation).u64(object.version);
   write_attributes(object.attributes, out);
   out.text(object.scope_name);
-  if (has_last_node(object.state)) out.u32(object.last_node);
+  if (object.is_gone()) out.u32(object.last_node);
 }
 
 ListedObject read_listed(ByteReader& in) {
@@ -46,7 +42,7 @@ ListedObject read_listed(ByteReader& in) {
                       .version = in.u64(),
                       .attributes = read_attributes(in),
                       .scope_name = in.text()};
-  if (has_last_node(object.state)) object.last_node = in.u32();
+  if (object.is_gone()) object.last_node = in.u32();
   return object;
 }
 
@@ -83,14 +79,15 @@ std::string first_name_from(std::span<NameIndex::Walk> indexes, std::string_view
   return std::string(least);
 }
 
-ListedObject listed_prefix(const std::string& common) {
+}  // namespace
+
+ListedObject listed_prefix(std::string_view common) {
   return {.id = object_id_from_name(common),
           .state = ListedState::kPrefix,
           .copies = 0,
-          .attributes = AttributesRef(Attributes{.name = common})};
+          .attributes =
+              AttributesRef(Attributes{.name = std::string(common.substr(0, kNameBytesMax))})};
 }
-
-}  // namespace
 
 bool ListQuery::admits(const std::string& name) const {
   if (name.empty()) return !prefix;
@@ -103,7 +100,7 @@ uint32_t PageBuilder::room() const {
 }
 
 void PageBuilder::add(ListedObject object) {
-  bytes_ += kListedFixedBytes + encoded_bytes(object.attributes);
+  bytes_ += kListedFixedBytes + encoded_bytes(object.attributes) + object.scope_name.size();
   page.objects.push_back(std::move(object));
 }
 
@@ -114,6 +111,7 @@ void write_query(const ListQuery& query, ByteWriter& out) {
   if (query.prefix) out.text(*query.prefix);
   write_cursor(query.from, out);
   out.u32(query.count_max).choice(query.selection).text(query.delimiter).flag(query.with_missing);
+  out.flag(query.is_of_files).flag(query.is_stat);
 }
 
 ListQuery read_query(ByteReader& in) {
@@ -127,6 +125,8 @@ ListQuery read_query(ByteReader& in) {
   query.selection = in.choice(ListSelection::kLast);
   query.delimiter = in.text(kNameBytesMax);
   query.with_missing = in.flag();
+  query.is_of_files = in.flag();
+  query.is_stat = in.flag();
   return query;
 }
 
@@ -135,7 +135,7 @@ void write_page(const ListPage& page, ByteWriter& out) {
   write_cursor(page.next, out);
   out.flag(page.is_ordered).u64(page.now).u32(static_cast<uint32_t>(page.objects.size()));
   for (const ListedObject& object : page.objects) write_listed(object, out);
-  out.u32(page.gaps);
+  out.u32(page.gaps).text(page.unfinished);
 }
 
 ListPage read_page(ByteReader& in) {
@@ -145,6 +145,7 @@ ListPage read_page(ByteReader& in) {
     page.objects.push_back(read_listed(in));
   }
   page.gaps = in.u32();
+  page.unfinished = in.text(kNameBytesMax);
   return page;
 }
 

@@ -31,7 +31,7 @@ enum class ListSelection : uint8_t { kAll, kLost, kUnderReplicated, kLast = kUnd
 struct ListCursor {
   ListPart part = ListPart::kFirst;
   uint32_t position = 0;  // in the table that this part walks
-  uint64_t epoch = 0;     // of the directory whose table that is
+  uint64_t epoch = 0;     // of the directory whose table that is; of files, the list's start
   std::string after{};    // names up to this one are left out
 
   static auto fields(auto& m) { return std::tie(m.part, m.position, m.epoch, m.after); }
@@ -41,7 +41,7 @@ struct ListCursor {
 
 struct ListQuery {
   bool is_cluster = false;
-  std::optional<ObjectId> id{};         // only this object; the rest is then ignored
+  std::optional<ObjectId> id{};         // only this object
   std::optional<std::string> prefix{};  // only objects whose name begins with it
   ListCursor from{};
   uint32_t count_max = 1;  // not 0
@@ -49,9 +49,12 @@ struct ListQuery {
   // Not empty: the names that have it behind the prefix are listed as their common prefixes.
   std::string delimiter{};
   bool with_missing = false;  // also the names whose last holder is silent
+  bool is_of_files = false;   // the page also tells of marks and gaps
+  bool is_stat = false;       // asks what `id` is, whose name may be `prefix`: a file or a folder
 
   static auto fields(auto& m) {
-    return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter, m.with_missing);
+    return std::tie(m.id, m.prefix, m.from, m.count_max, m.selection, m.delimiter, m.with_missing,
+                    m.is_of_files, m.is_stat);
   }
   bool is_valid() const {
     return count_max > 0 && (!prefix || prefix->size() <= kNameBytesMax) &&
@@ -79,8 +82,14 @@ inline constexpr uint32_t kGapUnknown = 2;
 inline constexpr uint32_t kGapUnflushed = 4;
 inline constexpr uint32_t kGapAway = 8;
 inline constexpr uint32_t kGapCrash = 16;
+inline constexpr uint32_t kGapUnfinished = 64;
+inline constexpr uint32_t kGapChanged = 128;
 
 struct ListedObject {
+  [[nodiscard]] bool is_gone() const {
+    return state == ListedState::kLost || state == ListedState::kMissing;
+  }
+
   ObjectId id;
   ListedState state = ListedState::kSealed;
   uint64_t data_bytes = 0;
@@ -89,12 +98,13 @@ struct ListedObject {
   uint64_t generation = 0;  // of its slot; 0 in storage, and in a directory's list
   Version version = 0;
   AttributesRef attributes{};
-  std::string scope_name{};  // the node adds it
+  std::string scope_name{};  // the node adds it, and the leader that of a manifest
   uint32_t last_node = 0;    // of a lost or missing object
+  uint64_t part_bytes = 0;   // of a file in parts; libobj adds it
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.state, m.data_bytes, m.metadata_bytes, m.copies, m.version,
-                    m.attributes, m.last_node);
+                    m.attributes, m.scope_name, m.last_node);
   }
   friend bool operator==(const ListedObject&, const ListedObject&) = default;
 };
@@ -106,8 +116,11 @@ struct ListPage {
   Version now = 0;          // the node adds it
   std::vector<ListedObject> objects{};
   uint32_t gaps = 0;
+  std::string unfinished{};  // with kGapUnfinished: the folder that has the mark
 
-  static auto fields(auto& m) { return std::tie(m.error, m.next, m.is_ordered, m.objects, m.gaps); }
+  static auto fields(auto& m) {
+    return std::tie(m.error, m.next, m.is_ordered, m.objects, m.gaps, m.unfinished);
+  }
   friend bool operator==(const ListPage&, const ListPage&) = default;
 };
 
@@ -129,7 +142,7 @@ class PageBuilder {
   size_t bytes_ = 0;
 };
 
-inline constexpr size_t kListQueryBytesMax = 64 + 3 * kNameBytesMax;
+inline constexpr size_t kListQueryBytesMax = 96 + 3 * kNameBytesMax;
 
 // The readers take untrusted bytes, and report a fault through `in`.
 void write_query(const ListQuery& query, ByteWriter& out);
@@ -144,6 +157,9 @@ inline constexpr uint32_t kNameVisitsMax = 2048;
 
 // Returns nothing if the list has no object of this name.
 using FindListed = std::function<std::optional<ListedObject>(const std::string& name)>;
+
+// The entry of a common prefix.
+ListedObject listed_prefix(std::string_view common);
 
 // Adds the names of `indexes` that follow the cursor of `builder`, each once, and moves the cursor.
 // A common prefix costs one search, however many names it has.

@@ -12,7 +12,7 @@ namespace obj {
 // Of sessions, the control segment, all that daemons send each other, and the restart manifest.
 // Raise it with any change of those bytes. It is 100 times the release that brought it, as in 600
 // for 0.6 and 10,000 for 1.0, plus a revision. So it names that release also to an older program.
-inline constexpr uint16_t kProtocol = 602;
+inline constexpr uint16_t kProtocol = 603;
 
 // Such as "0.6".
 inline std::string release_of(uint16_t protocol) {

@@ -35,6 +35,7 @@ UPWARD = {
     "members/return_review.cc": ["write/object_deleter.hh", "write/write_link.hh",
                                  "get/get_service.hh"],
     "scope/lifetimes.cc": ["write/object_deleter.hh", "write/writes.hh"],
+    "scope/lone_folders.cc": ["write/writes.hh"],
     "session/loss_sockets.hh": ["get/loss_watch.hh"],
 }
 TOOLS = ["base", "tools/*"]

@@ -44,10 +44,11 @@ struct Hello {
   // The incarnation of the first process whose kept objects this one has, or has handed on. A
   // crash begins a new life.
   uint64_t life = 0;
+  uint64_t storage_life = 0;  // the same for its storage, which outlasts a crash
 
   static auto fields(auto& m) {
     return std::tie(m.store, m.has_records, m.has_standby, m.mark, m.has_storage, m.was_admitted,
-                    m.life);
+                    m.life, m.storage_life);
   }
 };
 
@@ -68,9 +69,8 @@ struct Renew {
 
 struct Goodbye {
   bool is_leaving = false;  // for good
-  bool has_lost = false;    // the last copies of kept objects end with it
 
-  static auto fields(auto& m) { return std::tie(m.is_leaving, m.has_lost); }
+  static auto fields(auto& m) { return std::tie(m.is_leaving); }
 };
 
 // The node is about to hand its objects over to a new process. The leader passes it on to all

@@ -62,6 +62,9 @@ struct ScopeRequest {
 };
 
 struct ScopeAnswer {
+  // In `refused_for`: the scope of a file has ended, and never begins again.
+  static constexpr UserId kHasEnded = kNoUser - 1;
+
   uint64_t number = 0;
   Version version = 0;           // a life that began later is not the one that the request met
   UserId refused_for = kNoUser;  // the scope is this user's, and nothing was done

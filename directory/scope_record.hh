@@ -12,6 +12,7 @@
 #include <tuple>
 
 #include "base/attributes.hh"
+#include "base/files.hh"
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 
@@ -47,6 +48,7 @@ struct ScopeEnd {
 // One life of a scope.
 struct ScopeRecord {
   bool is_lasting() const { return lasting.value != 0; }
+  bool is_of_file() const { return name.starts_with(kFileScopePrefix); }
   uint64_t grace_period_ms() const {
     return grace_ms.version != 0 ? grace_ms.value : default_grace_ms;
   }

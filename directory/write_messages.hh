@@ -76,6 +76,9 @@ struct Claim {
   std::optional<Version> condition{};  // that the object must have; 0: there must be none
   Inherits inherits = 0;
   Version basis = 0;  // the put from which `attributes` has inherited; 0: none
+  // A put follows the rules for paths and marks, and a delete needs an object.
+  bool is_file = false;
+  uint64_t guard = 0;  // with is_file: guard_of() the mark that its writer must have; 0: none
 
   [[nodiscard]] bool needs_free_name() const { return kind < Kind::kReplace; }
   [[nodiscard]] bool is_delete() const { return kind == Kind::kDelete; }
@@ -85,7 +88,7 @@ struct Claim {
   }
   static auto fields(auto& m) {
     return std::tie(m.id, m.kind, m.data_bytes, m.metadata_bytes, m.attributes, m.access,
-                    m.condition, m.inherits, m.basis);
+                    m.condition, m.inherits, m.basis, m.is_file, m.guard);
   }
 };
 
@@ -158,8 +161,9 @@ struct Verdict {
     kGranted,
     kDecide,  // the node takes a version, and is bound to finish the write from then on
     kStage,   // the node takes a version, and sends Begin
-    // Another verdict follows these four.
+    // Another verdict follows these five.
     kBusy,      // the name's turn has not come
+    kStoring,   // the leader must first store that the folder changes, or the name of a file
     kRevoking,  // it has, and readers have copies
     kAwaiting,  // `node` is silent and may hold the name; kNoNode: some node has not reported yet
     kMinority,  // the leader hears under half of the members
@@ -173,7 +177,14 @@ struct Verdict {
     kNotOwner,   // it is that of `owner`
     kNoRoom,     // in the leader's table
     kNotStored,  // the decision store fails
-    kLast = kNotStored,
+    kAbsent,     // there is no such file
+    kIsFolder,
+    kBelowFile,   // whose name is the first `data_bytes` of this one
+    kMarked,      // a put or removal has the folder whose name has `data_bytes`
+    kUnmarked,    // the writer has lost its mark
+    kHolderAway,  // and may have files of the folder that the leader does not know
+    kScopeEnded,
+    kLast = kScopeEnded,
   };
 
   ObjectId id{};

@@ -289,11 +289,10 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   node->scope_users_.load();
   if (!config.cluster.is_alone()) {
     if (auto started = node->start_cluster(inheritance); !started) return fail(started.error());
-  } else if (node->storage_) {
-    node->core_.parts().lone_gap.start(node->journal_, node->core_.store().clock().now(),
-                                       inheritance != nullptr,
-                                       node->spill_ids_.find_losses(node->journal_));
-    node->spill_ids_.save(node->journal_);
+  } else {
+    const bool lacks_storage = node->storage_ && node->spill_ids_.find_losses(node->journal_);
+    node->core_.lifetimes().folders({inheritance != nullptr, lacks_storage});
+    if (node->storage_) node->spill_ids_.save(node->journal_);
   }
   const auto added = node->reactor_.add(node->pump_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -766,7 +765,7 @@ bool Node::shut_down(const std::function<bool()>& may_go_on) {
     if (cluster_) turn_cluster(0);
   });
   if (stored.is_ephemeral) write();  // in case the volume stays after all
-  if (!stop && losses.lost().empty()) core_.parts().lone_gap.stop();
+  if (!stop) core_.lifetimes().folders().stop(!losses.lost().empty());
   if (stop) say_goodbye(*stop, !losses.lost().empty());
   while (stop && cluster_->is_directory_needed(began_ns, timeout_ms * 1'000'000) && may_go_on()) {
     turn_cluster(1);

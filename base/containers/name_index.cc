@@ -29,16 +29,33 @@ std::string_view NameIndex::Walk::first_from(std::string_view from) {
   return indexed_name(leaf_->second.front());
 }
 
+NameIndex::Leaf::const_iterator NameIndex::lower_bound(const Leaf& names, std::string_view name) {
+  return std::ranges::lower_bound(names, name, {}, indexed_name);
+}
+
 void NameIndex::insert(const AttributesRef& attributes) {
   const std::string_view name = indexed_name(attributes);
   if (name.empty()) return;
   const auto leaf = std::prev(leaves_.upper_bound(name));
-  Leaf& names = leaf->second;
-  names.insert(std::ranges::upper_bound(names, name, {}, indexed_name), attributes);
+  insert_at(leaf, std::ranges::upper_bound(leaf->second, name, {}, indexed_name), attributes);
+}
+
+AttributesRef NameIndex::insert_unless_known(const AttributesRef& attributes) {
+  const std::string_view name = indexed_name(attributes);
+  const auto leaf = std::prev(leaves_.upper_bound(name));
+  const auto place = lower_bound(leaf->second, name);
+  if (place != leaf->second.end() && indexed_name(*place) == name) return *place;
+  if (!name.empty()) insert_at(leaf, place, attributes);
+  return {};
+}
+
+void NameIndex::insert_at(Leaves::iterator leaf, Leaf::const_iterator place,
+                          const AttributesRef& attributes) {
+  leaf->second.insert(place, attributes);
   size_++;
-  name_bytes_ += name.size();
+  name_bytes_ += indexed_name(attributes).size();
   changes_++;
-  if (names.size() >= kLeafNamesMax) split(leaf);
+  if (leaf->second.size() >= kLeafNamesMax) split(leaf);
 }
 
 // Equal names stay in one leaf, however many they are.
@@ -57,21 +74,23 @@ void NameIndex::split(Leaves::iterator leaf) {
   names.shrink_to_fit();  // where names ascend, this leaf gets no more
 }
 
-void NameIndex::erase(const AttributesRef& attributes) {
+AttributesRef NameIndex::erase(const AttributesRef& attributes) {
   const std::string_view name = indexed_name(attributes);
-  if (name.empty()) return;
+  if (name.empty()) return {};
   const auto leaf = std::prev(leaves_.upper_bound(name));
   Leaf& names = leaf->second;
   // Comparing addresses reads no name, each of which costs two cache misses.
   auto found =
       std::ranges::find(names, &*attributes, [](const AttributesRef& each) { return &*each; });
   if (found == names.end()) found = std::ranges::lower_bound(names, name, {}, indexed_name);
-  if (found == names.end() || indexed_name(*found) != name) return;
+  if (found == names.end() || indexed_name(*found) != name) return {};
   size_--;
   name_bytes_ -= name.size();
   changes_++;
+  AttributesRef erased = std::move(*found);
   names.erase(found);
   merge_if_sparse(leaf);
+  return erased;
 }
 
 void NameIndex::merge_if_sparse(Leaves::iterator leaf) {

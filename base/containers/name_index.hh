@@ -47,8 +47,21 @@ class NameIndex {
 
   // These two ignore attributes without a name.
   void insert(const AttributesRef& attributes);
-  // Removes one entry of that name, if there is one.
-  void erase(const AttributesRef& attributes);
+  // Removes one entry of that name and returns it, if there is one.
+  AttributesRef erase(const AttributesRef& attributes);
+  // Returns the entry of that name if there is one, and otherwise inserts.
+  AttributesRef insert_unless_known(const AttributesRef& attributes);
+  // Calls `visit` with each entry from that name on, until it returns false. It must not change the
+  // index.
+  template <class Visit>
+  void visit_from(std::string_view from, Visit&& visit) const {
+    for (auto leaf = std::prev(leaves_.upper_bound(from)); leaf != leaves_.end(); ++leaf) {
+      const Leaf& names = leaf->second;
+      for (auto each = lower_bound(names, from); each != names.end(); ++each) {
+        if (!visit(*each)) return;
+      }
+    }
+  }
   [[nodiscard]] bool contains(std::string_view name) const {
     return Walk(*this).first_from(name) == name;
   }
@@ -60,6 +73,9 @@ class NameIndex {
  private:
   static constexpr size_t kLeafNamesMax = 128;
 
+  static Leaf::const_iterator lower_bound(const Leaf& names, std::string_view name);
+  void insert_at(Leaves::iterator leaf, Leaf::const_iterator place,
+                 const AttributesRef& attributes);
   void split(Leaves::iterator leaf);
   void merge_if_sparse(Leaves::iterator leaf);
 

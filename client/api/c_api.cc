@@ -9,6 +9,7 @@
 
 #include "base/object_id.hh"
 #include "client/api/client.hh"
+#include "client/files/file_reads.hh"
 #include "client/calls/cluster_calls.hh"
 #include "client/calls/fallback_calls.hh"
 #include "client/calls/get_calls.hh"
@@ -213,8 +214,10 @@ int obj_prefetch(obj_client* client, const obj_id* ids, size_t count, int32_t ti
 int obj_push(obj_client* client, const obj_id* id, uint32_t node) {
   if (any_null(client, id)) return null_argument("obj_push");
   if (node == 0) return fail(OBJ_EINVAL, "obj_push: no node has the number 0");
-  return with(client,
-              [&](Client& session) { return obj::client::push(session, id_of(*id), node); });
+  return with(client, [&](Client& session) {
+    if (is_file_in_parts(session, *id)) return fail(OBJ_ETOOLARGE, "%s", obj::kFileInPartsText);
+    return obj::client::push(session, id_of(*id), node);
+  });
 }
 
 int obj_forget_node(obj_client* client, uint32_t node) {
@@ -294,8 +297,13 @@ int obj_unpin(obj_client* client, const obj_id* id, const char* owner) {
 
 int obj_stat(obj_client* client, const obj_id* id, obj_info* info) {
   if (any_null(client, id, info)) return null_argument("obj_stat");
-  return with(client,
-              [&](Client& session) { return obj::client::stat(session, id_of(*id), *info); });
+  return with(client, [&](Client& session) {
+    const Status status = obj::client::stat(session, id_of(*id), *info);
+    if (status != OBJ_OK || info->data_bytes != obj::kManifestBytes) return status;
+    const auto page = fetch_page(session, {.id = id_of(*id)});
+    if (page && !page->objects.empty()) info->data_bytes = page->objects.front().data_bytes;
+    return page ? OBJ_OK : page.error();
+  });
 }
 
 int obj_list(obj_client* client, uint64_t* cursor, obj_info* infos, size_t capacity,

@@ -12,6 +12,7 @@
 #include "client/calls/delete_batch.hh"
 #include "client/calls/multi_get.hh"
 #include "client/calls/put_batch.hh"
+#include "client/options_struct.hh"
 
 namespace obj::client {
 namespace {
@@ -56,9 +57,10 @@ auto put_maker(std::span<const obj_put_entry> entries, int32_t timeout_ms, int* 
   };
 }
 
-auto delete_maker(std::span<const obj_id> ids, int* statuses) {
+auto delete_maker(std::span<const obj_id> ids, int* statuses,
+                  std::optional<FileDeletes> files = {}) {
   return [=, results = std::span(statuses, ids.size())](Client& client) {
-    return make_writing_batch<DeleteBatch>(client, ids, results);
+    return make_writing_batch<DeleteBatch>(client, ids, results, files);
   };
 }
 
@@ -128,6 +130,22 @@ int obj_delete_many(obj_client* client, const obj_id* ids, size_t count, int* st
     return null_argument("obj_delete_many");
   }
   return run_made_batch(client, {statuses, count}, delete_maker({ids, count}, statuses));
+}
+
+int obj_delete_with(obj_client* client, const obj_id* ids, size_t count,
+                    const obj_delete_options* options, int* statuses) {
+  if (client == nullptr || (count != 0 && any_null(ids, statuses)))
+    return null_argument("obj_delete_with");
+  return run_made_batch(
+      client, {statuses, count}, [&](Client& session) -> OrStatus<std::unique_ptr<Batch>> {
+        const obj_delete_options defaults = OBJ_DELETE_OPTIONS_INIT;
+        const auto known =
+            known_part(options != nullptr ? *options : defaults, defaults, sizeof defaults,
+                       "obj_delete_with", "OBJ_DELETE_OPTIONS_INIT");
+        if (!known) return std::unexpected(known.error());
+        return delete_maker({ids, count}, statuses,
+                            FileDeletes{known->if_versions, known->mark_version})(session);
+      });
 }
 
 int obj_delete_many_async(obj_client* client, const obj_id* ids, size_t count, int* statuses,

@@ -32,6 +32,9 @@ const char* obj_status_name(int status) {
     case OBJ_ELOST: return "OBJ_ELOST";
     case OBJ_ERANGE: return "OBJ_ERANGE";
     case OBJ_EEND: return "OBJ_EEND";
+    case OBJ_EISFOLDER: return "OBJ_EISFOLDER";
+    case OBJ_ENOTFOLDER: return "OBJ_ENOTFOLDER";
+    case OBJ_EBUSY: return "OBJ_EBUSY";
   }
   return "unknown status";
 }

@@ -4,28 +4,21 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
-#include <memory>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/listing.hh"
+#include "base/shell_word.hh"
 #include "client/api/c_boundary.hh"
-#include "client/calls/async_calls.hh"
+#include "client/api/list_cursor.hh"
 #include "client/calls/cluster_calls.hh"
-#include "client/calls/delete_batch.hh"
+#include "client/files/file_reads.hh"
+#include "client/files/prefix_removal.hh"
 
 namespace obj::client {
 namespace {
-
-// Deletes that are in flight at once.
-constexpr uint32_t kDeletePageObjects = 256;
-
-template <size_t Size>
-void copy_terminated(const std::string& text, char (&to)[Size]) {
-  to[text.copy(to, Size - 1)] = '\0';
-}
 
 uint32_t public_state(ListedState state) {
   if (state == ListedState::kCreating) return OBJ_STATE_CREATING;
@@ -67,47 +60,9 @@ void fill_entry(const ListedObject& object, Version now, obj_item& item) {
   item.version = object.version;
   item.has_owner = object.attributes->owner != kNoUser ? 1 : 0;
   item.owner = item.has_owner != 0 ? object.attributes->owner : 0;
-  std::ranges::fill(item.reserved, 0);
-}
-
-// A delete by prefix has left another user's object on an earlier page.
-constexpr uint64_t kCursorLeftForeign = uint64_t{1} << 63;
-
-constexpr int kCursorGapsShift = 48;
-constexpr uint64_t kCursorGaps = uint64_t{0x7fff} << kCursorGapsShift;
-static_assert(OBJ_GAP_MISSING == kGapMissing && OBJ_GAP_UNKNOWN == kGapUnknown &&
-              OBJ_GAP_UNFLUSHED == kGapUnflushed && OBJ_GAP_AWAY == kGapAway &&
-              OBJ_GAP_CRASH == kGapCrash);
-
-// A cursor's private words: {kCursorLeftForeign, gaps, part, position}, and the epoch.
-OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_t capacity) {
-  const uint64_t part = (cursor.private_[0] & ~(kCursorLeftForeign | kCursorGaps)) >> 32;
-  const size_t after_bytes = ::strnlen(cursor.after, sizeof cursor.after);
-  if (part > static_cast<uint64_t>(ListPart::kEnd) || after_bytes == sizeof cursor.after) {
-    return std::unexpected(fail(OBJ_EINVAL, "the cursor is damaged: start from all zeros"));
-  }
-  ListQuery query{.from = {.part = static_cast<ListPart>(part),
-                           .position = static_cast<uint32_t>(cursor.private_[0]),
-                           .epoch = cursor.private_[1],
-                           .after = {cursor.after, after_bytes}},
-                  .count_max = static_cast<uint32_t>(std::min<size_t>(capacity, UINT32_MAX))};
-  if (prefix != nullptr) query.prefix = prefix;
-  if (query.prefix && query.prefix->size() > kNameBytesMax) {
-    return std::unexpected(fail(OBJ_EINVAL, "the prefix has %zu bytes, and no name more than %zu",
-                                query.prefix->size(), kNameBytesMax));
-  }
-  return query;
-}
-
-void move_cursor(obj_cursor& cursor, const ListPage& page) {
-  cursor.done = page.next.part == ListPart::kEnd ? 1 : 0;
-  cursor.ordered = page.is_ordered ? 1 : 0;
-  const uint64_t gaps =
-      (cursor.private_[0] | uint64_t{page.gaps} << kCursorGapsShift) & kCursorGaps;
-  cursor.private_[0] =
-      gaps | uint64_t{static_cast<uint8_t>(page.next.part)} << 32 | page.next.position;
-  cursor.private_[1] = page.next.epoch;
-  copy_terminated(page.next.after, cursor.after);
+  item.part_bytes = object.part_bytes;
+  item.mode = object.attributes->mode;
+  item.reserved = 0;
 }
 
 // Takes the flags that select objects out of `flags`.
@@ -125,51 +80,57 @@ OrStatus<ListSelection> take_selection(uint32_t& flags) {
   return chosen == OBJ_LIST_LOST ? ListSelection::kLost : ListSelection::kUnderReplicated;
 }
 
-OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_t flags) {
+OrStatus<ListPage> fetch_as_asked(Client& client, OrStatus<ListQuery> query, uint32_t flags) {
   if (!query) return std::unexpected(query.error());
   if ((flags & ~OBJ_CLUSTER) != 0) {
     return std::unexpected(fail(OBJ_EINVAL, "unknown flags 0x%x", flags & ~OBJ_CLUSTER));
   }
   query->is_cluster = (flags & OBJ_CLUSTER) != 0;
-  auto page = client.status_channel().list(*query);
-  if (!page && page.error() == OBJ_EDISCONNECTED) client.progress().end();
-  return page;
+  return fetch_page(client, *query);
 }
 
-// After a failure the cursor is where it was, so that the call can be repeated. Objects of other
-// users and gaps are passed over, and fail the last page. What a crash has taken needs no delete.
-Status delete_page(Client& client, const char* prefix, bool is_partial, obj_cursor& cursor,
-                   uint64_t& deleted) {
-  auto query = query_at(cursor, prefix, kDeletePageObjects);
-  if (query) query->with_missing = true;
-  const auto page = fetch_page(client, std::move(query), OBJ_CLUSTER);
-  if (!page) return page.error();
-  std::vector<obj_id> ids;
-  for (const ListedObject& object : page->objects) ids.push_back(std::bit_cast<obj_id>(object.id));
-  std::vector<int> statuses(ids.size());
-  const Status status = run_batch(client, std::make_unique<DeleteBatch>(ids, statuses));
-  deleted += static_cast<uint64_t>(std::ranges::count(statuses, int{OBJ_OK}));
-  const auto is_final = [](int each) { return each == OBJ_OK || each == OBJ_ENOTOWNER; };
-  if (status != OBJ_OK && (status != OBJ_ENOTOWNER || !std::ranges::all_of(statuses, is_final)))
-    return status;
-  const bool has_left = status != OBJ_OK || (cursor.private_[0] & kCursorLeftForeign) != 0;
-  move_cursor(cursor, *page);
-  if (has_left) cursor.private_[0] |= kCursorLeftForeign;
-  if (cursor.done == 0) return OBJ_OK;
-  if (has_left) {
-    return fail(OBJ_ENOTOWNER,
-                "objects of other users stay: with access = owner, only their owners or an "
-                "administrator may delete them");
+// Why a reader must not trust this page of files. Only a loss does not end by waiting.
+Status judge_files(const ListPage& page) {
+  const uint32_t gaps = page.gaps;
+  if ((gaps & kGapUnfinished) != 0) {
+    const std::string folder = shell_word(page.unfinished);
+    return fail(OBJ_EBUSY,
+                "a put or removal of %s has not finished: wait for it, put that folder again with "
+                "`objctl put --delete`, or remove it with `objctl rm --prefix %s`",
+                folder.c_str(), folder.c_str());
   }
-  const uint32_t gaps = obj_list_gaps(&cursor) & ~OBJ_GAP_CRASH;
-  if (gaps == 0 || is_partial) return OBJ_OK;
-  return fail(OBJ_EUNAVAILABLE, "objects may stay: %s", obj_gap_text(gaps));
+  if ((gaps & (kGapMissing | kGapUnknown | kGapUnflushed)) != 0)
+    return fail(OBJ_EBUSY, "%s", obj_gap_text(gaps & ~kGapCrash));
+  if ((gaps & kGapChanged) != 0)
+    return fail(OBJ_EBUSY,
+                "a put or removal of the folder has ended during the listing: try again");
+  return gaps != 0 ? fail(OBJ_ELOST, "%s", obj_gap_text(gaps)) : OBJ_OK;
+}
+
+Status stat_file(Client& client, const char* name, uint32_t flags, obj_item& item) {
+  if ((flags & ~OBJ_LIST_PARTIAL) != 0)
+    return fail(OBJ_EINVAL, "obj_file_stat: unknown flags 0x%x", flags);
+  const std::string_view path = name;
+  if (path.empty() || path.size() > kNameBytesMax)
+    return fail(OBJ_EINVAL, "the name has %zu bytes, not 1 to %zu", path.size(), kNameBytesMax);
+  const auto page = fetch_page(
+      client,
+      {.is_cluster = true, .id = object_id_from_name(path), .prefix = name, .is_stat = true});
+  if (!page) return page.error();
+  const bool is_found = !page->objects.empty();
+  const bool is_judged =
+      flags == 0 && (!is_found || page->objects.front().state == ListedState::kMissing);
+  if (const Status status = is_judged ? judge_files(*page) : OBJ_OK; status != OBJ_OK)
+    return status;
+  if (!is_found) return fail(OBJ_ENOTFOUND, "there is no such file or folder");
+  fill_entry(page->objects.front(), page->now, item);
+  return OBJ_OK;
 }
 
 // `Entry` is obj_entry or obj_item.
 template <class Entry>
 Status describe_entry(Client& client, const obj_id& id, uint32_t flags, Entry& entry) {
-  const auto page = fetch_page(client, ListQuery{.id = id_of(id)}, flags);
+  const auto page = fetch_as_asked(client, ListQuery{.id = id_of(id)}, flags);
   if (!page) return page.error();
   if (page->objects.empty()) {
     return fail(OBJ_ENOTFOUND, "object %s is %s", hex_text(id_of(id)).data(),
@@ -207,6 +168,11 @@ struct ListArguments {
 template <class Entry>
 Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
                  std::span<Entry> entries, size_t& count) {
+  const bool is_of_files = (arguments.flags & OBJ_FILES) != 0;
+  if (is_of_files)
+    arguments.flags = (arguments.flags & ~OBJ_FILES) | OBJ_CLUSTER | OBJ_LIST_WITH_MISSING;
+  if (is_of_files && arguments.prefix == nullptr)
+    return fail(OBJ_EINVAL, "OBJ_FILES needs a prefix");
   const bool with_missing = (arguments.flags & OBJ_LIST_WITH_MISSING) != 0;
   const auto selection = take_selection(arguments.flags);
   if (!selection) return selection.error();
@@ -214,14 +180,21 @@ Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
   if (!query) return query.error();
   query->selection = *selection;
   query->with_missing = with_missing;
+  query->is_of_files = is_of_files;
   const Status status = add_delimiter(arguments.delimiter, *query);
   if (status != OBJ_OK) return status;
-  const auto page = fetch_page(client, std::move(query), arguments.flags & ~OBJ_LIST_PARTIAL);
+  auto page = fetch_as_asked(client, std::move(query), arguments.flags & ~OBJ_LIST_PARTIAL);
   if (!page) return page.error();
   if (page->gaps != 0 && (arguments.flags & OBJ_LIST_PARTIAL) == 0) {
+    if (is_of_files) cursor = {};
+    if (is_of_files) return judge_files(*page);
     return fail(OBJ_EUNAVAILABLE, "objects may be left out: %s; OBJ_LIST_PARTIAL lists the others",
                 obj_gap_text(page->gaps));
   }
+  std::erase_if(page->objects, [&](const ListedObject& each) {
+    const std::string& name = each.attributes->name;
+    return is_of_files && (is_mark(name) || (is_gap_name(name) && each.is_gone()));
+  });
   count = page->objects.size();
   for (size_t i = 0; i < count; i++) fill_entry(page->objects[i], page->now, entries[i]);
   move_cursor(cursor, *page);
@@ -243,6 +216,12 @@ int obj_describe_item(obj_client* client, const obj_id* id, uint32_t flags, obj_
   if (any_null(client, id, item)) return null_argument("obj_describe_item");
   return with(client,
               [&](Client& session) -> int { return describe_entry(session, *id, flags, *item); });
+}
+
+int obj_file_stat(obj_client* client, const char* name, uint32_t flags, obj_item* item) {
+  if (any_null(client, name, item)) return null_argument("obj_file_stat");
+  return with(client,
+              [&](Client& session) -> int { return stat_file(session, name, flags, *item); });
 }
 
 int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
@@ -269,37 +248,40 @@ int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, ob
                       uint64_t* deleted) {
   if (any_null(client, prefix, deleted)) return null_argument("obj_delete_prefix");
   *deleted = 0;
-  if (const uint32_t unknown = flags & ~(OBJ_ALL_NAMES | OBJ_LIST_PARTIAL); unknown != 0)
+  if (const uint32_t unknown = flags & ~(OBJ_ALL_NAMES | OBJ_LIST_PARTIAL | OBJ_FILES);
+      unknown != 0)
     return fail(OBJ_EINVAL, "obj_delete_prefix: unknown flags 0x%x", unknown);
   if (*prefix == '\0' && (flags & OBJ_ALL_NAMES) == 0) {
     return fail(OBJ_EINVAL, "an empty prefix deletes every named object: it needs OBJ_ALL_NAMES");
   }
+  if ((flags & OBJ_FILES) != 0 && !std::string_view(prefix).ends_with('/'))
+    return fail(OBJ_EINVAL, "with OBJ_FILES, the prefix must end in a slash");
   return with(client, [&](Client& session) -> int {
     if (session.is_read_only()) {
       return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
     }
-    const bool is_partial = (flags & OBJ_LIST_PARTIAL) != 0;
-    if (cursor != nullptr) return delete_page(session, prefix, is_partial, *cursor, *deleted);
+    if (cursor != nullptr) return delete_page(session, prefix, flags, *cursor, *deleted);
     obj_cursor own = {};
     Status status = OBJ_OK;
     while (status == OBJ_OK && own.done == 0)
-      status = delete_page(session, prefix, is_partial, own, *deleted);
+      status = delete_page(session, prefix, flags, own, *deleted);
     return status;
   });
 }
 
 uint32_t obj_list_gaps(const obj_cursor* cursor) {
   if (cursor == nullptr) return 0;
-  return static_cast<uint32_t>((cursor->private_[0] & kCursorGaps) >> kCursorGapsShift);
+  return static_cast<uint32_t>(cursor->private_[0] >> kCursorGapsShift) & kCursorGaps;
 }
 
 const char* obj_gap_text(uint32_t gaps) {
   if ((gaps & OBJ_GAP_CRASH) != 0) {
-    return "a node that held objects here has crashed while no directory watched it: put them "
-           "again, or accept the loss with `objctl forget --gaps`";
+    return "the folder may have lost files, as by a crash, a restart or damaged storage: put it "
+           "again with `objctl put --delete`, remove it, or accept the loss with `objctl forget "
+           "--gaps`";
   }
   if ((gaps & OBJ_GAP_AWAY) != 0) {
-    return "a node that held objects here has not joined this directory: start it, or accept the "
+    return "a node or spill directory that held files here is away: bring it back, or accept the "
            "loss with `objctl forget --gaps`";
   }
   if ((gaps & OBJ_GAP_MISSING) != 0)
@@ -309,6 +291,7 @@ const char* obj_gap_text(uint32_t gaps) {
            "too many objects: try again, or ask `objctl doctor`";
   }
   if ((gaps & OBJ_GAP_UNFLUSHED) != 0) return "a slow node may have new puts here: try again";
+  if ((gaps & OBJ_GAP_UNFINISHED) != 0) return "a put or removal of the folder has not finished";
   return "nothing is missing";
 }
 

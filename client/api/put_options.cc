@@ -51,17 +51,20 @@ session::PutTerms terms_of_put(const obj_put_options& options) {
   return {options.if_version,
           ((options.flags & OBJ_PUT_MISS_FAST) != 0 ? PutTerms::kMissFast : 0) |
               ((options.flags & OBJ_PUT_IF_VERSION) != 0 ? PutTerms::kIfVersion : 0) |
+              ((options.flags & OBJ_PUT_FILE) != 0 ? file_flags(options.mark_version) : 0) |
               (uint64_t{inherits_of_put(options)} << PutTerms::kInheritsShift)};
 }
 
 Status check_lifetime(const obj_put_options& options) {
-  constexpr uint32_t kKnownFlags = OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE |
-                                   OBJ_PUT_DURABLE | kReplacingFlags | OBJ_PUT_VISIBLE |
-                                   OBJ_PUT_MISS_FAST | OBJ_PUT_NOT_DURABLE | OBJ_PUT_KEEP_TTL;
+  constexpr uint32_t kKnownFlags =
+      OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE | OBJ_PUT_DURABLE | kReplacingFlags |
+      OBJ_PUT_VISIBLE | OBJ_PUT_MISS_FAST | OBJ_PUT_NOT_DURABLE | OBJ_PUT_KEEP_TTL | OBJ_PUT_FILE;
   if ((options.flags & ~kKnownFlags) != 0) {
     return fail(OBJ_EINVAL, "put options: unknown flags 0x%x", options.flags & ~kKnownFlags);
   }
-  if (options.reserved != 0) {
+  if (options.mode > UINT16_MAX)
+    return fail(OBJ_EINVAL, "put options: %#o is no mode", options.mode);
+  if (options.reserved != 0 || options.reserved_2 != 0) {
     return fail(OBJ_EINVAL, "put options: `reserved` is not 0: start from OBJ_PUT_OPTIONS_INIT");
   }
   if ((options.flags & OBJ_PUT_DURABLE) != 0 && (options.flags & OBJ_PUT_NOT_DURABLE) != 0) {
@@ -88,25 +91,6 @@ Status check_lifetime(const obj_put_options& options) {
   return OBJ_OK;
 }
 
-OrStatus<ObjectId> id_of_put(const char* name, const obj_id* given) {
-  if (name == nullptr) {
-    if (given != nullptr) return std::bit_cast<ObjectId>(*given);
-    return std::unexpected(fail(OBJ_EINVAL, "a put needs an id, or a name in its options"));
-  }
-  const std::string_view text = name;
-  if (text.empty() || text.size() > kNameBytesMax) {
-    return std::unexpected(fail(OBJ_EINVAL,
-                                "put options: the name has %zu bytes, not 1 to %zu: change it, or "
-                                "put the object by its id alone",
-                                text.size(), kNameBytesMax));
-  }
-  const ObjectId id = object_id_from_name(text);
-  if (given == nullptr || std::bit_cast<ObjectId>(*given) == id) return id;
-  return std::unexpected(
-      fail(OBJ_EINVAL, "put options: the name has the id %s, not %s: pass that id, or NULL",
-           hex_text(id).data(), hex_text(std::bit_cast<ObjectId>(*given)).data()));
-}
-
 // Empty: none.
 OrStatus<std::string_view> scope_of_put(const char* given) {
   const char* const chosen = given != nullptr ? given : std::getenv("OBJD_SCOPE");
@@ -128,21 +112,49 @@ AttributesRef attributes_of_put(const obj_put_options& options, std::string_view
   attributes.is_replacing = (options.flags & kReplacingFlags) != 0;
   attributes.scope = scope.empty() ? kNoScope : scope_id_of(scope);
   attributes.ttl_ms = options.ttl_ms;
+  attributes.mode = static_cast<uint16_t>(options.mode);
   if (options.name != nullptr) attributes.name = options.name;
   return AttributesRef(std::move(attributes));
 }
 
 }  // namespace
 
-OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_options* options,
-                                        const obj_id* given_id) {
+OrStatus<ObjectId> id_of_put(const char* name, const obj_id* given) {
+  if (name == nullptr) {
+    if (given != nullptr) return std::bit_cast<ObjectId>(*given);
+    return std::unexpected(fail(OBJ_EINVAL, "a put needs an id, or a name in its options"));
+  }
+  const std::string_view text = name;
+  if (text.empty() || text.size() > kNameBytesMax) {
+    return std::unexpected(fail(OBJ_EINVAL,
+                                "put options: the name has %zu bytes, not 1 to %zu: change it, or "
+                                "put the object by its id alone",
+                                text.size(), kNameBytesMax));
+  }
+  const ObjectId id = object_id_from_name(text);
+  if (given == nullptr || std::bit_cast<ObjectId>(*given) == id) return id;
+  return std::unexpected(
+      fail(OBJ_EINVAL, "put options: the name has the id %s, not %s: pass that id, or NULL",
+           hex_text(id).data(), hex_text(std::bit_cast<ObjectId>(*given)).data()));
+}
+
+OrStatus<obj_put_options> checked_put_options(const obj_put_options* options) {
   const obj_put_options defaults = OBJ_PUT_OPTIONS_INIT;
   const auto known = known_part(options != nullptr ? *options : defaults, defaults,
                                 kFirstPutOptionsBytes, "put options", "OBJ_PUT_OPTIONS_INIT");
-  if (!known) return std::unexpected(known.error());
+  if (!known) return known;
   if (const Status status = check_lifetime(*known); status != OBJ_OK)
     return std::unexpected(status);
   if (const Status status = check_replace(*known); status != OBJ_OK) return std::unexpected(status);
+  return known;
+}
+
+OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_options* options,
+                                        const obj_id* given_id) {
+  const auto known = checked_put_options(options);
+  if (!known) return std::unexpected(known.error());
+  if ((known->flags & OBJ_PUT_FILE) != 0 && known->name == nullptr)
+    return std::unexpected(fail(OBJ_EINVAL, "put options: OBJ_PUT_FILE needs a name"));
   const auto id = id_of_put(known->name, given_id);
   if (!id) return std::unexpected(id.error());
   const auto scope = scope_of_put(known->scope);

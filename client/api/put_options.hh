@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "base/byte_codec.hh"
+#include "base/files.hh"
 #include "base/object_id.hh"
 #include "client/last_error.hh"
 #include "client/session/layout.hh"
@@ -22,6 +23,18 @@ struct EncodedOptions {
   session::PutTerms terms{};
   bool always_replaces = false;
 };
+
+// The PutTerms::flags of a write of a file. `mark_version` may be 0.
+constexpr uint64_t file_flags(uint64_t mark_version) {
+  static_assert(kGuardBits + session::PutTerms::kGuardShift == 64);
+  const uint64_t guard = mark_version != 0 ? guard_of(mark_version) : 0;
+  return session::PutTerms::kFile | (guard << session::PutTerms::kGuardShift);
+}
+
+// The options with all fields of this library. `options` may be null. OBJ_EINVAL.
+OrStatus<obj_put_options> checked_put_options(const obj_put_options* options);
+// Either may be null. OBJ_EINVAL.
+OrStatus<ObjectId> id_of_put(const char* name, const obj_id* given);
 
 // A put joins its scope, so this adds that to the client's open scopes.
 // `options` and `given_id` may be null; without `given_id` the id is derived from the name.

@@ -26,6 +26,9 @@ Status status_of(Outcome outcome) {
     case Outcome::kUnavailable: return OBJ_EUNAVAILABLE;
     case Outcome::kDamaged: return OBJ_EDAMAGED;
     case Outcome::kLost: return OBJ_ELOST;
+    case Outcome::kIsFolder: return OBJ_EISFOLDER;
+    case Outcome::kNotFolder: return OBJ_ENOTFOLDER;
+    case Outcome::kBusy: return OBJ_EBUSY;
   }
   check_failed(__FILE__, __LINE__, "an outcome that Operation let pass");
 }
@@ -104,7 +107,10 @@ Status explain(const Operation& operation, Status status) {
   if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }
-  if (order.kind == Order::Kind::kForget && detail != nullptr) return fail(status, "%s", detail);
+  const bool is_about_files =
+      status <= OBJ_EISFOLDER || (order.kind == Order::Kind::kDelete && status == OBJ_EEXISTS);
+  if ((order.kind == Order::Kind::kForget || is_about_files) && detail != nullptr)
+    return fail(status, "%s", detail);
   // A buffer without options does not remember its id.
   if (detail != nullptr && order.kind == Order::Kind::kSeal && !order.has_options)
     return fail(status, "the object was not sealed: %s", detail);

@@ -25,7 +25,11 @@ OrStatus<Finished> await_end(Client& client, const Order& order, const Progress:
   constexpr uint64_t kSliceNs = 2'000'000;
   while (meanwhile != nullptr && monotonic_ns() < gives_up_ns &&
          !progress.wait(waiter, monotonic_ns() + kSliceNs)) {
-    (*meanwhile)();
+    constexpr uint64_t kCancelNs = 1'000'000'000;
+    if (!(*meanwhile)()) continue;
+    (void)progress.cancel(*admitted.operation);
+    gives_up_ns = std::min(gives_up_ns, monotonic_ns() + kCancelNs);
+    break;
   }
   if (!progress.wait(waiter, gives_up_ns) && progress.abandon(operation)) {
     return std::unexpected(report_silence(order));
@@ -81,8 +85,9 @@ OrStatus<Finished> run(Client& client, const Order& order, const Meanwhile* mean
 }
 
 OrStatus<Finished> run_admitted(Client& client, const Order& order,
-                                const Progress::Admitted& admitted, uint64_t gives_up_ns) {
-  return check_success(client, order, await_end(client, order, admitted, gives_up_ns));
+                                const Progress::Admitted& admitted, uint64_t gives_up_ns,
+                                const Meanwhile* meanwhile) {
+  return check_success(client, order, await_end(client, order, admitted, gives_up_ns, meanwhile));
 }
 
 }  // namespace obj::client

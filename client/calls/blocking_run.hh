@@ -12,8 +12,9 @@
 
 namespace obj::client {
 
-// Runs every few milliseconds while a call waits. It may call the library, and must not throw.
-using Meanwhile = std::function<void()>;
+// Runs every few milliseconds while a call waits. It may call the library, and must not throw. It
+// returns true to cancel the call.
+using Meanwhile = std::function<bool()>;
 
 struct Recycler {
   Progress* progress;
@@ -34,7 +35,8 @@ OrStatus<Finished> run(Client& client, const Order& order, const Meanwhile* mean
 // The same for a caller who asked for the tag himself, since he keeps something if there is none.
 // `gives_up_ns`: give_up_ns() of before that.
 OrStatus<Finished> run_admitted(Client& client, const Order& order,
-                                const Progress::Admitted& admitted, uint64_t gives_up_ns);
+                                const Progress::Admitted& admitted, uint64_t gives_up_ns,
+                                const Meanwhile* meanwhile = nullptr);
 
 // Until when the caller waits for the daemon to answer an order of that deadline.
 uint64_t give_up_ns(Client& client, uint64_t deadline_ns);

@@ -7,6 +7,7 @@
 #include "client/calls/answers.hh"
 #include "client/calls/batch_results.hh"
 #include "client/calls/get_calls.hh"
+#include "client/files/file_reads.hh"
 
 namespace obj::client {
 namespace {
@@ -20,7 +21,13 @@ obj_presence presence_from(const session::Presence& found) {
     return {OBJ_ETIMEOUT, OBJ_PLACE_UNKNOWN, 0, 0};
   }
   return {found.exists() ? OBJ_OK : OBJ_ENOTFOUND, static_cast<uint32_t>(found.place),
-          found.data_bytes, found.metadata_bytes};
+          found.data_bytes, found.metadata_bytes & ~session::Presence::kMayBeManifest};
+}
+
+bool is_no_manifest(Client& client, const obj_id& id) {
+  obj_view view{};
+  return client.reader().try_view<false>(id_of(id), view) == LocalReader::Attempt::kViewed &&
+         client.reader().release(view);
 }
 
 }  // namespace
@@ -43,7 +50,8 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   // From the end, because what is noted first leaves first.
   for (size_t i = ids.size(); i-- > 0;) {
     const auto seen = client.table().find_sealed(id_of(ids[i]));
-    if (seen && may_be_read && versions.empty()) {
+    if (seen && may_be_read && versions.empty() &&
+        (seen->data_bytes != kManifestBytes || is_no_manifest(client, ids[i]))) {
       found[i] = {OBJ_OK, OBJ_PLACE_LOCAL_MEMORY, seen->data_bytes, seen->metadata_bytes};
       if (is_use_) client.reader().touches().note_refresh(seen->slot);
     } else {
@@ -88,6 +96,9 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
     if (answer.place == session::Place::kUnknown && answer.metadata_bytes != 0) {
       silent_node_ = answer.metadata_bytes;
     }
+    has_suspects_ =
+        has_suspects_ ||
+        (answer.exists() && (answer.metadata_bytes & session::Presence::kMayBeManifest) != 0);
     answered_++;
   }
   if (!named_.empty()) note_holders(entry, operation.order());
@@ -109,7 +120,20 @@ void LookupBatch::note_local_hits() {
   }
 }
 
+void LookupBatch::show_files() {
+  std::vector<FoundSuspect> suspects;
+  for (size_t i = 0; i < misses_.size(); i++) {
+    const session::Presence& answer = versions_.empty() ? answers_[i] : versioned_[i].presence;
+    if (found_[misses_[i]].status == OBJ_OK &&
+        (answer.metadata_bytes & session::Presence::kMayBeManifest) != 0)
+      suspects.push_back(
+          {ids_[i], &found_[misses_[i]], versions_.empty() ? nullptr : &versions_[i]});
+  }
+  show_file_sizes(client_, suspects, deadline_ns());
+}
+
 Status LookupBatch::finish() {
+  if (has_suspects_ && holders_.empty()) show_files();
   note_local_hits();
   if (holders_.empty() && client_.liveness().is_own()) {  // a direct read counts its ranges
     TouchLog& log = client_.reader().touches();

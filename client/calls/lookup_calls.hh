@@ -42,6 +42,7 @@ class LookupBatch final : public Batch {
 
   void note_holders(size_t entry, const Order& order);
   void note_local_hits();
+  void show_files();
 
   Client& client_;
   const bool misses_fast_;
@@ -57,7 +58,8 @@ class LookupBatch final : public Batch {
   uint32_t number_ = 0;                                // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;
-  uint32_t silent_node_ = 0;  // has one of the objects
+  bool has_suspects_ = false;  // an answer may be about a manifest
+  uint32_t silent_node_ = 0;   // has one of the objects
 };
 
 }  // namespace obj::client

@@ -126,7 +126,8 @@ Status create(Client& client, const NewObject& object, int32_t timeout_ms, obj_b
   return fill_buffer(client, **finished, buffer);
 }
 
-Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer) {
+Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer, const Meanwhile* meanwhile,
+                  uint64_t* version) {
   const auto order = buffer_order(client, kind, buffer);
   if (!order) return order.error();
   if (kind == Order::Kind::kSeal) {
@@ -140,7 +141,8 @@ Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer) {
   const auto admitted = client.progress().admit(*order, gives_up_ns);
   if (!admitted) return admitted.error();
   use_up_buffer(client, *order, buffer);
-  const auto finished = run_admitted(client, *order, *admitted, gives_up_ns);
+  const auto finished = run_admitted(client, *order, *admitted, gives_up_ns, meanwhile);
+  if (finished && version != nullptr) *version = (*finished)->answer().version();
   return finished ? OBJ_OK : finished.error();
 }
 

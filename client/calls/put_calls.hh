@@ -42,7 +42,8 @@ void use_up_buffer(Client& client, const Order& order, obj_buffer& buffer);
                             obj_buffer& buffer);
 // `kind`: kSeal or kAbort. Empties the buffer, unless the daemon was not asked: OBJ_EINVAL,
 // OBJ_ELIMIT, OBJ_ENOMEM, OBJ_EDISCONNECTED.
-[[nodiscard]] Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer);
+[[nodiscard]] Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer,
+                                const Meanwhile* meanwhile = nullptr, uint64_t* version = nullptr);
 
 // The buffer of a create that is Done and succeeded.
 Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffer);

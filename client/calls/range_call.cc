@@ -16,6 +16,7 @@
 #include "client/calls/batch_results.hh"
 #include "client/calls/direct_call.hh"
 #include "client/calls/get_calls.hh"
+#include "client/files/file_reads.hh"
 #include "client/local/pinned_copies.hh"
 
 namespace obj::client {
@@ -242,6 +243,14 @@ Status read_remote_range(Client& client, const HintTable& hints, obj_range& rang
 
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
+  const Status status = read_stored_ranges(client, ranges, timeout_ms, options);
+  if (!may_show_manifest(ranges, options)) [[likely]]
+    return status;
+  return follow_manifests(client, ranges, status, deadline_of_call(timeout_ms), options);
+}
+
+Status read_stored_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
+                          const obj_range_options& options) {
   const DirectConnections& connections = client.direct().connections;
   const bool may_be_direct = timeout_ms != 0 && (options.flags & OBJ_RANGE_METADATA) == 0 &&
                              !connections.empty() && connections.mode() != DirectMode::kOff;
@@ -268,9 +277,12 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
 OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
                                          int32_t timeout_ms, const obj_range_options& options) {
   RangeMisses misses = read_what_is_local(client, ranges, options);
-  std::unique_ptr<Batch> call = std::make_unique<RangeCall>(
-      client, ranges, std::move(misses), deadline_of_call(timeout_ms), timeout_ms == 0, options);
-  return client.progress().start_batch(call);
+  const bool is_done = misses.ranges.empty();
+  auto call = std::make_unique<RangeCall>(client, ranges, std::move(misses),
+                                          deadline_of_call(timeout_ms), timeout_ms == 0, options);
+  if (!is_done) call->follow_files(options);
+  std::unique_ptr<Batch> batch = std::move(call);
+  return client.progress().start_batch(batch);
 }
 
 RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
@@ -410,7 +422,20 @@ void RangeCall::note_holders() try {
   nodes_->clear();
 }
 
+void RangeCall::follow_files(const obj_range_options& options) {
+  follows_ = options;
+  if (options.if_versions == nullptr) return;
+  if_versions_.assign(options.if_versions, options.if_versions + ranges_.size());
+  follows_->if_versions = if_versions_.data();
+}
+
 Status RangeCall::finish() {
+  const Status status = conclude();
+  if (!follows_ || !may_show_manifest(ranges_, *follows_)) return status;
+  return follow_manifests(client_, ranges_, status, deadline_ns(), *follows_);
+}
+
+Status RangeCall::conclude() {
   if (nodes_ != nullptr) note_holders();
   if (is_unfenced_) client_.progress().await_daemon_exit();
   uses_.clear();

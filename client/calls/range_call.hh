@@ -46,6 +46,8 @@ class RangeCall final : public Batch {
   void on_end(size_t entry, Operation& operation) override;
   bool release() override;
   Status finish() override;
+  // finish() then reads the files in parts that the ranges have met, and waits for that.
+  void follow_files(const obj_range_options& options);
 
  private:
   static constexpr size_t kLanesMax = 4;
@@ -68,6 +70,7 @@ class RangeCall final : public Batch {
   bool begin_round();
   void end_round(uint64_t now_ns);
   void note_holders();
+  Status conclude();
   std::string explain(const obj_range& range) const;
 
   Client& client_;
@@ -83,12 +86,17 @@ class RangeCall final : public Batch {
   size_t received_ = 0;
   bool is_unfenced_ = false;  // objd has gone while it was filling a registered buffer
   bool is_over_ = false;
-  uint32_t number_ = 0;    // see Order::batch
-  uint64_t round_ns_ = 0;  // when this round began; 0: it is the first
+  std::optional<obj_range_options> follows_;  // see follow_files()
+  std::vector<uint64_t> if_versions_;         // of these options
+  uint32_t number_ = 0;                       // see Order::batch
+  uint64_t round_ns_ = 0;                     // when this round began; 0: it is the first
   uint64_t pause_ns_ = kFirstPauseNs;
   uint64_t resumes_ns_ = kForeverNs;  // kForeverNs: a round is under way
 };
 
+// obj_read_ranges(), but it shows the manifest of a file in parts.
+Status read_stored_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
+                          const obj_range_options& options);
 // obj_read_ranges() and obj_read_ranges_async().
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options);

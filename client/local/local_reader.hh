@@ -12,6 +12,7 @@
 
 #include <obj/obj.h>
 
+#include "base/files.hh"
 #include "base/object_id.hh"
 #include "client/local/doorbell.hh"
 #include "client/local/extent_bounds.hh"
@@ -66,7 +67,10 @@ class LocalReader {
     // seq_cst; pairs with the daemon's read of the cells, after it stored Evicting. See "Pins" in
     // docs/internals/pin_protocol.md.
     cells_[*cell].store(word, std::memory_order_seq_cst);
-    if (!table_.still(seen->slot, seen->control)) [[unlikely]] {
+    // Only objd can tell the manifest of a file in parts from an object that looks like one.
+    if (!table_.still(seen->slot, seen->control) ||
+        (seen->data_bytes == kManifestBytes && FileManifest::begins(arena_ + seen->offset)))
+        [[unlikely]] {
       put_back(*cell);
       return Attempt::kAskDaemon;
     }

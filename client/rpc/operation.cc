@@ -73,7 +73,7 @@ bool can_be_kept_waiting(RequestOp op) {
          op == RequestOp::kLookup;
 }
 
-bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
+bool is_known(Outcome outcome) { return outcome <= Outcome::kBusy; }
 
 bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;
@@ -223,7 +223,7 @@ Request Operation::request(uint64_t now_ns) const {
       std::memcpy(request.pin.owner, order_.owner, sizeof request.pin.owner);
       request.pin.timeout_ms = remaining_ms(order_.deadline_ns, now_ns);
       break;
-    case RequestOp::kDelete:
+    case RequestOp::kDelete: request.put.terms = order_.terms; break;
     case RequestOp::kSpill:
     case RequestOp::kStat: break;
     case RequestOp::kCancel: check_failed(__FILE__, __LINE__, "kCancel is no operation of its own");

@@ -94,7 +94,7 @@ struct Order {
   const std::byte* options = nullptr;
   uint16_t attributes_bytes = 0;
   uint16_t scope_bytes = 0;
-  session::PutTerms terms{};  // kPut, kCreate, kSeal
+  session::PutTerms terms{};  // kPut, kCreate, kSeal, kDelete
   bool has_options = false;   // kPut, kCreate, kSeal: the client notes the seal's terms
   int32_t timeout_ms = 0;     // kCreate: for its seal; kGet: as the caller gave it
   uint32_t slot = 0;          // kSeal, kAbort

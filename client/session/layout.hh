@@ -43,7 +43,7 @@ enum class RequestOp : uint16_t {
   kAbort = 4,
   kGet = 5,     // answered when sealed here, with the pin cell already set by the daemon
   kWait = 6,    // like kGet, without a pin
-  kDelete = 7,  //
+  kDelete = 7,  // with the PutTerms of a put
   kPin = 8,     // by owner name; answered when the object is in memory, as kRestore
   kUnpin = 9,
   kStat = 10,
@@ -100,6 +100,9 @@ enum class Place : uint32_t {
 // What a kLookup found for one id. With Place::kUnknown or kLost, metadata_bytes is the node that
 // had the object and is silent, or 0.
 struct Presence {
+  // In metadata_bytes: the object may be the manifest of a file in parts.
+  static constexpr uint32_t kMayBeManifest = uint32_t{1} << 31;
+
   [[nodiscard]] bool exists() const { return place > Place::kCreating && place < Place::kLost; }
 
   uint64_t data_bytes = 0;        // 0
@@ -125,12 +128,17 @@ struct LookupHolders {
 inline constexpr uint32_t kLookupHoldersOffset = kLookupIdsMax * sizeof(Presence);
 static_assert(kLookupHoldersOffset + sizeof(LookupHolders) <= kOptionsBlockBytes);
 
-// What a put asks of its seal. Unlike its attributes, the object does not keep it.
+// What a put asks of its seal, or a delete. Unlike its attributes, the object does not keep it.
 struct PutTerms {
   static constexpr uint64_t kMissFast = 1;   // it waits for no leader and no failed node
-  static constexpr uint64_t kIfVersion = 2;  // of a replacing put
+  static constexpr uint64_t kIfVersion = 2;  // of a replacing put, or of a delete
+  static constexpr uint64_t kFile = 4;       // see Claim::is_file
   static constexpr unsigned kInheritsShift = 8;
+  static constexpr unsigned kGuardShift = 16;
 
+  [[nodiscard]] bool is_file() const { return (flags & kFile) != 0; }
+  // See Claim::guard.
+  [[nodiscard]] uint64_t guard() const { return flags >> kGuardShift; }
   [[nodiscard]] bool misses_fast() const { return (flags & kMissFast) != 0; }
   // What a replacing put has not named: see base/inherited_attributes.hh.
   [[nodiscard]] uint8_t inherits() const { return static_cast<uint8_t>(flags >> kInheritsShift); }
@@ -221,7 +229,7 @@ struct Request {
   union {           // 24
     Create create;  // kCreate, kPutInline
     Object object;  // kSeal, kAbort
-    Put put;        // kPutInline, kSeal
+    Put put;        // kPutInline, kSeal, kDelete
     Get get;        // kGet, kWait, kPrefetch, kRestore, kCall...
     Push push;      // kPush, kForget
     Cancel cancel;
@@ -252,6 +260,9 @@ enum class Outcome : uint16_t {
   kUnavailable = 11,  // other nodes or storage are needed and cannot be reached, or failed
   kDamaged = 12,      // it was spilled, and its record is damaged or gone
   kLost = 13,         // it was kept, and its last copy is gone
+  kIsFolder = 14,
+  kNotFolder = 15,
+  kBusy = 16,  // another put or removal has the folder
 };
 
 // Completion.state of an object that is in storage and not in memory: no SlotState has it.

@@ -90,6 +90,7 @@ int with_piece(obj_stream& stream, Writer& writer, const Deadline& deadline, New
     } catch (const std::bad_alloc&) {
       (void)out_of_memory();  // the put goes on waiting
     }
+    return false;
   };
   piece.meanwhile = &make_room;
   // A put ends after kRoomMs, but the wait for a leader may take all of the call's time.

@@ -182,6 +182,14 @@ void DirectoryHost::linger(const std::function<bool()>& may_go_on) {
   while (is_needed(stop_ns, kPatienceNs) && may_go_on()) {
     step_before(monotonic_ns() + kLookEveryNs);
   }
+  constexpr uint64_t kStoreNs = 1'000'000'000;
+  server_.prepare_stop();
+  const directory::Decisions& decisions = state().decisions();
+  const uint64_t until_ns = monotonic_ns() + kStoreNs;
+  while (decisions.epoch() && !decisions.is_stored_or_failing(decisions.last_change()) &&
+         monotonic_ns() < until_ns) {
+    step_before(monotonic_ns() + kLookEveryNs);
+  }
 }
 
 // ---- on a thread of its own ---------------------------------------------------------------------

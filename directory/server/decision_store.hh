@@ -24,8 +24,10 @@ enum class DecisionTable : uint8_t {
   kLosses,
   kCommits,
   kHistory,
-  kFolders,
-  kLast = kFolders
+  kFormerFolders,  // only release 0.5 wrote it
+  kFolderCounts,
+  kFileNames,
+  kLast = kFileNames
 };
 inline constexpr size_t kDecisionTables = static_cast<size_t>(DecisionTable::kLast) + 1;
 inline constexpr size_t kDecisionBytesMax = 4096;

@@ -56,8 +56,9 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       state_(options, seed, now_ns, *this, store),
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(started, now_ns);
+  folders_ = std::make_unique<ClusterFolders>(state_);
   auto& members = add_service<MemberService>(
-      Topic::kMembers,
+      Topic::kMembers, folders_->folders(),
       MemberService::Events{
           .on_hello = [this](NodeId node) { writes_->on_hello(node); },
           .on_unlinked = [this](NodeId node,
@@ -66,28 +67,23 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
               [this](NodeId node) {
                 each_service(
                     [node](DirectoryService& service) { service.on_member_removed(node); });
-              },
-          .is_accounted_for =
-              [this](NodeId node) {
-                return losses_->missing().has_stored_all_of(node) &&
-                       replicas_->reconciler().summary().under_replicated == 0;
               }});
   members_ = &members;
-  const auto& scopes = add_service<ScopeService>(Topic::kScopes);
+  auto& scopes = add_service<ScopeService>(Topic::kScopes);
   losses_ = &add_service<LossService>(
       Topic::kLosses,
       [&scopes](ScopeId scope, Version put) { return scopes.has_freed(scope, put); },
-      [this] { return figures(); }, members.folders());
-  losses_->missing().set_on_unrecorded(
-      std::bind_front(&KeptFolders::on_unrecorded, &members.folders()));
+      [this] { return figures(); }, folders_->folders());
   rivals_ = std::make_unique<RivalPuts>(state_, members);
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom, members);
   auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   replicas_ = &replicas;
-  writes_ = &add_service<WriteService>(Topic::kWrites, members, losses_->missing(), replicas);
+  writes_ =
+      &add_service<WriteService>(Topic::kWrites, members, losses_->missing(), replicas, *folders_);
   add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler(),
-                           members);
+                           *folders_);
+  folders_->set_services({&members, &losses_->missing(), &scopes, writes_, &replicas.reconciler()});
   begin_epoch();
 }
 
@@ -139,6 +135,8 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   busy_ns_ += options_.work_clock_ns() - began_ns;
   return work;
 }
+
+void DirectoryServer::prepare_stop() { folders_->folders().settle_all(); }
 
 uint64_t DirectoryServer::handed_on_ns() const { return replicas_->reconciler().handed_on_ns(); }
 

@@ -27,6 +27,7 @@
 
 namespace obj::directory {
 
+class ClusterFolders;
 class LossService;
 class ReplicationService;
 class MemberService;
@@ -60,6 +61,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   DirectoryFigures figures() const;
   // When bytes of a stopping node have last reached another node, or 0.
   uint64_t handed_on_ns() const;
+  // Stores what spares the next leader its doubts.
+  void prepare_stop();
 
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
@@ -180,6 +183,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   LossService* losses_ = nullptr;           // one of services_
   ReplicationService* replicas_ = nullptr;  // one of services_
   std::unique_ptr<RivalPuts> rivals_;
+  std::unique_ptr<ClusterFolders> folders_;
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
   std::string trouble_;      // of the decision store, as last announced

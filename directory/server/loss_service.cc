@@ -12,12 +12,12 @@ namespace obj::directory {
 
 LossService::LossService(DirectoryState& state, NodeChannel& nodes,
                          MissingObjects::HasEnded has_ended,
-                         std::function<DirectoryFigures()> figures, const KeptFolders& folders)
+                         std::function<DirectoryFigures()> figures, Folders& folders)
     : state_(state),
       nodes_(nodes),
       figures_(std::move(figures)),
       folders_(folders),
-      missing_(state, std::move(has_ended),
+      missing_(state, folders, std::move(has_ended),
                [this](const ObjectId& id) { tell_subscribers(state_of(id)); }) {}
 
 bool LossService::on_message(NodeId from, std::span<const std::byte> message) {

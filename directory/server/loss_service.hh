@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "directory/server/directory_service.hh"
-#include "directory/server/kept_folders.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/wire/loss_message.hh"
 
@@ -22,7 +21,7 @@ namespace obj::directory {
 class LossService : public DirectoryService {
  public:
   LossService(DirectoryState& state, NodeChannel& nodes, MissingObjects::HasEnded has_ended,
-              std::function<DirectoryFigures()> figures, const KeptFolders& folders);
+              std::function<DirectoryFigures()> figures, Folders& folders);
 
   MissingObjects& missing() { return missing_; }
   // Replaces kUnknown in the answers of the objects that are missing or lost.
@@ -67,7 +66,7 @@ class LossService : public DirectoryService {
   DirectoryState& state_;
   NodeChannel& nodes_;
   const std::function<DirectoryFigures()> figures_;
-  const KeptFolders& folders_;
+  Folders& folders_;
   MissingObjects missing_;
   Subscriptions subscriptions_;
   std::map<ScopeId, int> subscribers_;

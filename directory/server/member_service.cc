@@ -15,7 +15,38 @@ namespace {
 constexpr const char* kCannotRecord =
     "the directory cannot store a new member; check its state_directory";
 
+void note_lives(const membership::Hello& hello, MemberRecord& record) {
+  const auto has_ended = [](uint64_t& known, uint64_t life) {
+    const uint64_t before = std::exchange(known, life);
+    return before != 0 && before != life;
+  };
+  if (has_ended(record.life, hello.life)) record.forgot = std::max(record.forgot, Forgot::kMemory);
+  if (has_ended(record.storage_life, hello.storage_life)) record.forgot = Forgot::kStorage;
+}
+
 }  // namespace
+
+// Adds the member if it is new. Returns the store's change, or 0 if its record is the same.
+template <class Change>
+uint64_t MemberService::update(NodeId node, Change&& change) {
+  const bool is_new = !members_.is_member(node);
+  uint64_t stored = 0;
+  members_.change(node, [&](Members::Entry& entry) {
+    const MemberRecord before = entry.record;
+    if (is_new) entry.absent_since_ns = state_.now_ns();
+    change(entry);
+    if (is_new || entry.record != before) {
+      stored = state_.decisions().put(DecisionTable::kMembers, decision_key(node), entry.record);
+    }
+    if (entry.record.is_absent && !before.is_absent) absence_change_ = stored;
+  });
+  const Members::Entry& entry = *members_.find(node);
+  const MemberRecord& record = entry.record;
+  removals_.set_cursor(node, record.owes_log ? std::optional(record.log_cursor) : std::nullopt);
+  state_.set_known_absentee(node, record.is_absent && entry.are_copies_known);
+  may_lack_cursors_ = true;
+  return stored;
+}
 
 void MemberService::on_epoch() {
   for (const NodeId node : members_.absent()) state_.set_known_absentee(node, false);
@@ -52,31 +83,12 @@ void MemberService::on_epoch() {
     });
     if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
-  folders_.on_epoch();
+  for (const auto& [node, life] : folders_.on_epoch()) {
+    if (members_.is_member(node))
+      update(node, [&](Members::Entry& entry) { entry.record.life = life; });
+  }
   had_members_ = !members_.all().empty() || !members_.former().empty();
   count_unaccounted();
-}
-
-// Adds the member if it is new. Returns the store's change, or 0 if its record is the same.
-template <class Change>
-uint64_t MemberService::update(NodeId node, Change&& change) {
-  const bool is_new = !members_.is_member(node);
-  uint64_t stored = 0;
-  members_.change(node, [&](Members::Entry& entry) {
-    const MemberRecord before = entry.record;
-    if (is_new) entry.absent_since_ns = state_.now_ns();
-    change(entry);
-    if (is_new || entry.record != before) {
-      stored = state_.decisions().put(DecisionTable::kMembers, decision_key(node), entry.record);
-    }
-    if (entry.record.is_absent && !before.is_absent) absence_change_ = stored;
-  });
-  const Members::Entry& entry = *members_.find(node);
-  const MemberRecord& record = entry.record;
-  removals_.set_cursor(node, record.owes_log ? std::optional(record.log_cursor) : std::nullopt);
-  state_.set_known_absentee(node, record.is_absent && entry.are_copies_known);
-  may_lack_cursors_ = true;
-  return stored;
 }
 
 // ---- leases -------------------------------------------------------------------------------------
@@ -264,7 +276,6 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
   const Members::Entry* const known = members_.find(from);
-  folders_.on_hello(from, hello.life);
   const bool has_stayed = hello.was_admitted && known != nullptr && !known->record.is_lost;
   const bool may_start_cluster = !has_stayed && !members_.hears_those_who_stay();
   const uint64_t voided = may_start_cluster ? void_goodbyes() : 0;
@@ -289,7 +300,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     entry.was_lost = entry.record.is_lost || (entry.record.is_absent && state_.now_ns() >= lost_ns);
     entry.stage = MemberStage::kOwing;
     entry.is_stopping = entry.record.has_stopped = false;
-    entry.life = hello.life;
+    note_lives(hello, entry.record);
     entry.record.lacks_storage = !hello.has_storage;
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
     if (entry.record.is_absent) entry.is_refused = true;
@@ -327,7 +338,6 @@ bool MemberService::make_room_for_member() {
   if (former.empty()) return false;
   const auto since = [](const auto& each) { return each.second.former_since; };
   const NodeId oldest = std::ranges::min_element(former, {}, since)->first;
-  folders_.forget(oldest);
   remove(oldest);
   return true;
 }
@@ -427,9 +437,9 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
     entry.stage = std::max(stage, MemberStage::kClearing);
     entry.are_copies_known = !ready.has_hidden_copies;
     entry.free_held();
+    if (ready.has_dropped) entry.record.forgot = Forgot::kStorage;
   });
-  if (ready.has_dropped) folders_.on_unwatched_loss(from);
-  if (!ready.has_hidden_copies) folders_.on_listed(from);
+  folders_.counts().review_soon();
   if (stage != MemberStage::kListing) return;
   links_.at(from).orders = queues_.find(from)->end();
   pending_.insert(from);
@@ -614,7 +624,7 @@ void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
     entry.record.lease_ms = 0;
     entry.silent_until_ns = 0;
   };
-  if (goodbye.is_leaving && !goodbye.has_lost) folders_.on_left(from);
+  folders_.settle_all();
   const uint64_t change = goodbye.is_leaving ? remove(from) : update(from, stop);
   replies_.push_back({from, membership::Left{}, change});
 }
@@ -633,7 +643,7 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
   uint64_t change = 0;
   if (forget.node == kNoNode) {
     log::warn("gaps_forgotten", {{"by", from}});
-    change = folders_.forget_gaps();
+    change = folders_.counts().end_all_gaps();
   } else if (forget.node == membership::kUnknownNodes) {
     state_.await_strangers(0);
   } else if (state_.is_alive(forget.node)) {
@@ -643,16 +653,14 @@ void MemberService::take(NodeId from, const membership::Forget& forget) {
     mark_absent(forget.node);
     change = make_former(forget.node, true);
     state_.forget_node(forget.node);
-  } else {
-    change = folders_.forget(forget.node);
-    if (!state_.forget_node(forget.node) && change == 0) answer.outcome = kUnknown;
+  } else if (!state_.forget_node(forget.node)) {
+    answer.outcome = kUnknown;
   }
   replies_.push_back({from, answer, change});
 }
 
 // The record makes it doubt all its objects if it returns, also without its journal.
 uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
-  if (is_forgotten) folders_.forget(node);
   return remove(node, MemberRecord{.node = node,
                                    .is_absent = true,
                                    .is_lost = true,
@@ -665,6 +673,7 @@ uint64_t MemberService::make_former(NodeId node, bool is_forgotten) {
 // they also stop when they join anew, or when very many others have left.
 // REQUIRES: it is absent and away, or a former member.
 uint64_t MemberService::remove(NodeId node, const std::optional<MemberRecord>& former) {
+  folders_.counts().on_removed(node);
   state_.set_known_absentee(node, false);
   members_.erase(node);
   links_.erase(node);
@@ -681,7 +690,6 @@ uint64_t MemberService::remove(NodeId node, const std::optional<MemberRecord>& f
   removals_.settle_all(node);
   removals_.set_cursor(node, std::nullopt);
   count_unaccounted();
-  folders_.on_removed(node);
   events_.on_removed(node);
   return absence_change_;
 }
@@ -706,7 +714,6 @@ void MemberService::step(uint64_t now_ns) {
   if (!state_.is_leading()) return;
   absences_.advance();
   if (now_ns >= maintain_ns_) maintain();
-  folders_.date_gaps();
   std::erase_if(pending_, [this](NodeId node) { return advance(node, links_.at(node)); });
   std::erase_if(replies_, [this](Reply& reply) {
     if (!state_.decisions().is_stored_or_failing(reply.change)) return false;
@@ -742,7 +749,6 @@ void MemberService::maintain() {
   }
   if (members_.holding().size() > std::max(kHoldingMin, members_.linked())) forget_lost_copies();
   removals_.trim_log();
-  folders_.trim();
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
   const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
   // A store that is new does not know which nodes are still to come.
@@ -782,6 +788,10 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
     remove(node);
     state_.expel(node, kCannotRecord);
   } else if (entry.is_linked()) {
+    if (entry.record.forgot != Forgot::kNothing && !entry.is_unsynced() &&
+        !folders_.counts().has_doubts() && folders_.host().is_accounted_for(node)) {
+      update(node, [](Members::Entry& changed) { changed.record.forgot = Forgot::kNothing; });
+    }
     expel_if_stalled(node, links_.at(node));
   } else if (entry.is_expected()) {
     const bool may_come = state_.is_alive(node) ? away_ns < to_ns(options.loss_timeout_ms)

@@ -19,7 +19,7 @@
 #include "directory/member_messages.hh"
 #include "directory/server/absence_clock.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/kept_folders.hh"
+#include "directory/server/folders/folders.hh"
 #include "directory/server/members.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/writes/order_queues.hh"
@@ -27,7 +27,7 @@
 
 namespace obj::directory {
 
-// Lifetime: `state` and `channel` must outlive it.  Threads: the reactor thread.
+// Lifetime: the references must outlive it.  Threads: the reactor thread.
 class MemberService : public DirectoryService {
  public:
   struct Events {
@@ -36,20 +36,16 @@ class MemberService : public DirectoryService {
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
     std::function<void(NodeId)> on_removed;
-    KeptFolders::IsAccountedFor is_accounted_for;
   };
 
-  MemberService(DirectoryState& state, NodeChannel& channel, Events events)
+  MemberService(DirectoryState& state, NodeChannel& channel, Folders& folders, Events events)
       : state_(state),
         members_(state.members()),
         removals_(state.removals()),
         channel_(channel),
         events_(std::move(events)),
         queues_(channel),
-        folders_(state, events_.is_accounted_for) {}
-
-  const KeptFolders& folders() const { return folders_; }
-  KeptFolders& folders() { return folders_; }
+        folders_(folders) {}
 
   // ---- for writes ------------------------------------------------------------------------------
 
@@ -191,7 +187,7 @@ class MemberService : public DirectoryService {
   NodeChannel& channel_;
   const Events events_;
   OrderQueues queues_;
-  KeptFolders folders_;
+  Folders& folders_;
   AbsenceClock absences_{state_};
   std::map<NodeId, Link> links_;
   std::set<NodeId> pending_;  // whose links wait for something

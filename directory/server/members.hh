@@ -31,6 +31,9 @@
 
 namespace obj::directory {
 
+// What a member has lost its objects from.
+enum class Forgot : uint8_t { kNothing, kMemory, kStorage, kLast = kStorage };
+
 // What the decision store keeps.
 struct MemberRecord {
   NodeId node = kNoNode;
@@ -47,12 +50,15 @@ struct MemberRecord {
   bool lacks_storage = false;
   uint32_t lease_ms = 0;  // the longest lease that it may have; 0: it has none
   uint64_t host = 0;      // a hash of the host on which it was to get that lease
+  uint64_t life = 0;      // these two are those of its last membership::Hello
+  uint64_t storage_life = 0;
+  Forgot forgot = Forgot::kNothing;  // until all that has gone is stored as lost, or repaired
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
     return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_log, m.unused,
                     m.log_cursor, m.has_stopped, m.retained_ms, m.former_since, m.is_forgotten,
-                    m.lacks_storage, m.lease_ms, m.host);
+                    m.lacks_storage, m.lease_ms, m.host, m.life, m.storage_life, m.forgot);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -105,7 +111,6 @@ class Members {
     uint64_t absent_since_ns = 0;   // or since when this directory leads
     uint64_t silent_until_ns = 0;
     bool is_refused = false;  // the other members were told not to read from it
-    uint64_t life = 0;        // see membership::Hello
     // Its copies that have left the table, and what it was fetching or putting.
     FlatMap<ObjectId, Held, SeededIdHash> held{0, SeededIdHash::random()};
     std::set<ScopeId> held_scopes;

@@ -28,8 +28,12 @@ struct StoredLoss {
 
 }  // namespace
 
-MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing)
-    : state_(state), has_ended_(std::move(has_ended)), on_missing_(std::move(on_missing)) {
+MissingObjects::MissingObjects(DirectoryState& state, Folders& folders, HasEnded has_ended,
+                               OnMissing on_missing)
+    : state_(state),
+      folders_(folders),
+      has_ended_(std::move(has_ended)),
+      on_missing_(std::move(on_missing)) {
   state_.holdings().add_observer(*this);
   state_.holdings().set_missing_puts(*this);
   state_.add_delete_observer([this](const Tombstone& tombstone) {
@@ -88,13 +92,15 @@ void MissingObjects::record(const ObjectId& id, const ObjectShape& put, NodeId n
     holder.is_silent = true;
     holder.is_overdue = false;
     holder.since_ns = state_.now_ns();
+    skipped_.erase(node);
   }
   const bool is_kept = put.attributes.is_kept();
   if ((is_kept ? kept_ : entries_.size() - kept_) < state_.options().missing_objects_max) {
     const Entry& entry = insert(id, put, node);
     (is_kept ? holder.lasting : holder.droppable).push_back({id, entry.since_ns});
   } else {
-    if (is_kept && on_unrecorded_) on_unrecorded_(node, holder.is_silent, put.attributes->name);
+    if (is_kept) folders_.on_doubt(put.attributes, true);
+    if (is_kept) skipped_.insert(node);
     if (holder.is_silent) unrecorded_holder_ = node;
     if (holder.is_silent && !std::exchange(holder.has_unrecorded, true)) {
       log::warn("too_many_missing_objects",
@@ -109,7 +115,7 @@ MissingObjects::Entry& MissingObjects::insert(const ObjectId& id, const ObjectSh
   erase(id);
   if (put.attributes.is_kept()) {
     kept_++;
-    names_.insert(put.attributes);
+    if (!put.attributes->name.empty()) folders_.on_put(put, kNoNode);
   }
   // A plain put of the id may be held back, or end the loss.
   state_.holdings().observe_plain_objects(this);
@@ -376,7 +382,7 @@ void MissingObjects::erase(const ObjectId& id) {
   if (entry.holds_back) released_.push_back(id);
   if (entry.attributes.is_kept()) {
     kept_--;
-    names_.erase(entry.attributes);
+    folders_.on_doubt(entry.attributes, false);
   }
   stored_bytes_ -= entry.stored_bytes;
   if (entry.stored_bytes != 0 && state_.decisions().epoch()) {

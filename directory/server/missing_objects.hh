@@ -16,14 +16,14 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <unordered_map>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "base/containers/name_index.hh"
 #include "base/containers/seeded_id_hash.hh"
+#include "directory/server/folders/folders.hh"
 #include "directory/server/table/directory_state.hh"
 #include "directory/server/table/object_observer.hh"
 
@@ -51,10 +51,8 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   // Is called before the id's subscribers hear that the copy is gone. It must not change the table.
   using OnMissing = std::function<void(const ObjectId&)>;
 
-  MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing);
-  // It hears of each kept object that there is no room for.
-  using OnUnrecorded = std::function<void(NodeId holder, bool is_silent, std::string_view name)>;
-  void set_on_unrecorded(OnUnrecorded call) { on_unrecorded_ = std::move(call); }
+  // `folders` hears of the names of kept objects, and must outlive it.
+  MissingObjects(DirectoryState& state, Folders& folders, HasEnded has_ended, OnMissing on_missing);
 
   // Replaces the losses in memory by those that earlier leaders have stored.
   void on_epoch();
@@ -75,6 +73,8 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void forget_unreported(const ObjectId& id, NodeId writer);
   // A silent node with more objects than there was room for, so that any id may be one of them.
   NodeId unrecorded_holder() const { return unrecorded_holder_; }
+  // The last time that the node fell silent, it had kept objects for which there was no room here.
+  bool has_skipped(NodeId node) const { return skipped_.contains(node); }
   bool empty() const { return entries_.empty(); }
   // The end of its scope has freed that put, though its nodes may not have reported that yet.
   bool has_ended(const ObjectShape& put) const {
@@ -82,8 +82,6 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   }
   // The same, or its TTL has passed.
   bool is_freed(const ObjectShape& put) const;
-  // Of the kept objects that are missing or lost.
-  const NameIndex& names() const { return names_; }
   // All that has gone with the node is declared lost, and the decision store gets those losses.
   bool has_stored_all_of(NodeId node) const {
     return !holders_.contains(node) && stored_bytes_ < kStoredBytesMax;
@@ -140,14 +138,14 @@ class MissingObjects : private ObjectObserver, private MissingPuts {
   void erase(const ObjectId& id);
 
   DirectoryState& state_;
+  Folders& folders_;
   const HasEnded has_ended_;
   const OnMissing on_missing_;
-  OnUnrecorded on_unrecorded_;
   std::unordered_map<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
   size_t kept_ = 0;  // of them
-  NameIndex names_;
   std::map<NodeId, LastHolder> holders_;
   NodeId unrecorded_holder_ = kNoNode;
+  std::set<NodeId> skipped_;
   uint64_t check_holders_ns_ = 0;
   // How many nodes were alive before those that are silent now fell silent.
   uint32_t usual_nodes_ = 0;

@@ -17,40 +17,17 @@ namespace {
 // A bit of ListCursor::position in the second part: the table is done, and the losses follow.
 constexpr uint32_t kAmongLosses = uint32_t{1} << 31;
 
-ListedObject listed_missing(const ObjectId& id, const MissingObjects::Entry& entry) {
-  return {.id = id,
-          .state = entry.loss_number != 0 ? ListedState::kLost : ListedState::kMissing,
-          .data_bytes = entry.data_bytes,
-          .metadata_bytes = entry.metadata_bytes,
-          .copies = 0,
-          .version = entry.version,
-          .attributes = entry.attributes,
-          .last_node = entry.node};
-}
-
 }  // namespace
 
 NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch,
                          MissingObjects& missing, const replication::Reconciler& reconciler,
-                         MemberService& members)
+                         ClusterFolders& folders)
     : state_(state),
       nodes_(nodes),
       epoch_(epoch),
       missing_(missing),
       reconciler_(reconciler),
-      members_(members) {
-  state_.holdings().add_observer(*this);
-}
-
-void NameService::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
-  const AttributesRef& attributes = change.shape.attributes;
-  if (attributes->name.empty()) return;
-  if (change.kind == ChangeKind::kRemoved) {
-    doubtful_.push_back(attributes);
-  } else if (!names_.contains(attributes->name)) {
-    names_.insert(attributes);
-  }
-}
+      folders_(folders) {}
 
 void NameService::on_disconnected(NodeId node) {
   std::erase_if(waiting_, [node](const Waiting& each) { return each.node == node; });
@@ -63,26 +40,22 @@ uint64_t NameService::next_answer_ns() const {
 }
 
 uint64_t NameService::next_deadline_ns() const {
-  return doubtful_.empty() ? next_answer_ns() : state_.now_ns();
+  return std::min(next_answer_ns(), folders_.folders().next_deadline_ns());
 }
 
 void NameService::step(uint64_t now_ns) {
+  folders_.folders().step();
   if (next_answer_ns() <= now_ns) {
     const Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
     answer(first.node, first.request, first.turns);
-  }
-  for (uint32_t visits = 0; visits < kVisitsMax && !doubtful_.empty(); visits++) {
-    const AttributesRef gone = std::move(doubtful_.front());
-    doubtful_.pop_front();
-    const Located located = state_.holdings().describe_listed(object_id_from_name(gone->name));
-    if (located.shape.attributes->name != gone->name) names_.erase(gone);
   }
 }
 
 bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   auto request = decode_record<ListRequest>(message);
   if (!request) return false;
+  if (request->query.is_stat && answer_found_file(from, *request)) return true;
   const uint64_t turns = state_.holdings().turns().last_batch();
   if (request->wants_flush && can_flush_for(from)) {
     waiting_.push_back({from, std::move(*request), turns, state_.now_ns() + kFlushTimeoutNs});
@@ -92,20 +65,42 @@ bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   return true;
 }
 
+// As a lookup does, it waits for no other name.
+bool NameService::answer_found_file(NodeId node, const ListRequest& request) {
+  const ObjectId id = request.query.id.value_or(ObjectId());
+  const Located located = state_.describe(id);
+  if (!state_.is_leading() || located.copies.empty() ||
+      !state_.holdings().is_vouched_for(located) || state_.holdings().turns().find(id) != nullptr ||
+      missing_.has_ended(located.shape)) {
+    return false;
+  }
+  const ListAnswer reply{request.tag, false, folders_.rules().stat(request.query), true};
+  nodes_.send(node, Topic::kNames, encode_record(reply).bytes());
+  return true;
+}
+
+bool NameService::is_rebuilding() const {
+  return state_.holdings().may_miss_any() ||
+         (state_.is_leading() && !folders_.folders().counts().is_judged());
+}
+
 bool NameService::can_flush_for(NodeId node) const {
-  return state_.is_leading() && state_.members().is_present(node) &&
-         !state_.holdings().may_miss_any() && waiting_.size() < kWaitingMax;
+  return state_.is_leading() && state_.members().is_present(node) && !is_rebuilding() &&
+         waiting_.size() < kWaitingMax;
 }
 
 // `turns` is the last batch that the page has waited for, if it has.
 void NameService::answer(NodeId node, const ListRequest& request, std::optional<uint64_t> turns) {
-  ListAnswer reply{.tag = request.tag,
-                   .is_rebuilding = state_.holdings().may_miss_any(),
-                   .has_flushed = turns.has_value()};
+  ListAnswer reply{
+      .tag = request.tag, .is_rebuilding = is_rebuilding(), .has_flushed = turns.has_value()};
   const bool can_tell = can_tell_gaps(request.query);
   if (!reply.is_rebuilding) reply.page = page_of(request.query);
   if (!can_tell) reply.page.gaps |= kGapUnknown;
-  if (turns && !state_.holdings().turns().have_ended(*turns)) reply.page.gaps |= kGapUnflushed;
+  const ListQuery& query = request.query;
+  const Turns& open = state_.holdings().turns();
+  const bool is_apart = query.is_stat && open.find(query.id.value_or(ObjectId())) == nullptr &&
+                        !folders_.rules().is_filling(query.prefix.value_or("") + '/');
+  if (turns && !open.have_ended(*turns) && !is_apart) reply.page.gaps |= kGapUnflushed;
   nodes_.send(node, Topic::kNames, encode_record(reply).bytes());
 }
 
@@ -118,6 +113,7 @@ bool NameService::can_tell_gaps(const ListQuery& query) const {
 }
 
 ListPage NameService::page_of(const ListQuery& query) {
+  if (query.is_stat) return folders_.rules().stat(query);
   // A name is a position in every directory, but a position in the table is not.
   const ListCursor& from = query.from;
   if (from.part == ListPart::kSecond && from.position != 0 && from.epoch != epoch_) {
@@ -146,29 +142,20 @@ bool NameService::is_selected(const ListQuery& query, const ObjectId& id) const 
   return query.selection != ListSelection::kUnderReplicated || reconciler_.is_under_replicated(id);
 }
 
-// The table comes first, since a dead node's copy becomes missing only when it is looked at.
 std::optional<ListedObject> NameService::find(const ListQuery& query, const std::string& name,
                                               uint32_t& gaps) {
-  const ObjectId id = object_id_from_name(name);
-  const Located located = state_.holdings().describe_listed(id);
-  if (missing_.has_ended(located.shape))
-    return std::nullopt;  // its removal may not be reported yet
-  if (located.shape.attributes->name == name) {
-    gaps |= members_.folders().gaps_beside(located.shape);
-    return is_selected(query, id) ? std::optional(listed_object(id, located)) : std::nullopt;
-  }
-  const MissingObjects::Entry* const entry = missing_.find(id);
-  if (entry == nullptr || !entry->attributes.is_kept() || entry->attributes->name != name)
-    return std::nullopt;
-  if (query.with_missing || entry->loss_number != 0) return listed_missing(id, *entry);
+  std::optional<ListedObject> object = folders_.find(object_id_from_name(name));
+  if (!object || object->attributes->name != name) return std::nullopt;
+  if (!object->is_gone()) return is_selected(query, object->id) ? object : std::nullopt;
+  if (query.with_missing || object->state == ListedState::kLost) return object;
   gaps |= kGapMissing;
   return std::nullopt;
 }
 
 void NameService::add_names(const ListQuery& query, PageBuilder& builder) {
-  std::array walks{NameIndex::Walk(names_), NameIndex::Walk(missing_.names())};
-  add_named(
-      walks, query, [&](const std::string& name) { return find(query, name, builder.page.gaps); },
+  const std::array names{&folders_.folders().names()};
+  folders_.rules().list(
+      names, query, [&](const std::string& name) { return find(query, name, builder.page.gaps); },
       builder);
 }
 
@@ -210,7 +197,7 @@ void NameService::add_lost(const ListQuery& query, PageBuilder& builder) {
     const MissingObjects::Entry* const entry = missing_.find(id);
     if (entry == nullptr || !query.admits(entry->attributes->name)) continue;
     if (query.selection == ListSelection::kLost || entry->attributes->name.empty())
-      builder.add(listed_missing(id, *entry));
+      builder.add(listed_missing(id, *entry, entry->node, true));
   }
 }
 

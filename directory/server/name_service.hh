@@ -9,32 +9,29 @@
 #include <span>
 #include <string>
 
-#include "base/containers/name_index.hh"
 #include "base/listing.hh"
 #include "directory/listed.hh"
 #include "directory/server/directory_service.hh"
-#include "directory/server/member_service.hh"
+#include "directory/server/folders/cluster_folders.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/server/replicas/reconciler.hh"
 #include "directory/server/table/directory_state.hh"
-#include "directory/server/table/object_observer.hh"
 
 namespace obj::directory {
 
-// Keeps the names in order, and asks the table for everything else. It remembers nothing between
-// two pages: the cursor comes with each query. A first page waits for the open turns.
+// It remembers nothing between two pages: the cursor comes with each query. A first page waits for
+// the open turns.
 //
 // Threads: the directory's reactor thread.
-// Limits:  16 bytes for each name. A step, and each part of a page, visits at most kVisitsMax
-// objects.
-class NameService : public DirectoryService, private ObjectObserver {
+// Limits:  each part of a page visits at most kVisitsMax objects.
+class NameService : public DirectoryService {
  public:
   static constexpr uint32_t kVisitsMax = 2048;
   // A member that has stopped delays a listing by so much, until it is absent.
   static constexpr uint64_t kFlushTimeoutNs = 250'000'000;
 
   NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing,
-              const replication::Reconciler& reconciler, MemberService& members);
+              const replication::Reconciler& reconciler, ClusterFolders& folders);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
@@ -56,7 +53,8 @@ class NameService : public DirectoryService, private ObjectObserver {
   [[nodiscard]] bool can_flush_for(NodeId node) const;
   [[nodiscard]] uint64_t next_answer_ns() const;
   void answer(NodeId node, const ListRequest& request, std::optional<uint64_t> turns);
-  void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
+  [[nodiscard]] bool is_rebuilding() const;
+  bool answer_found_file(NodeId node, const ListRequest& request);
   ListPage page_of(const ListQuery& query);
   bool is_selected(const ListQuery& query, const ObjectId& id) const;
   [[nodiscard]] bool can_tell_gaps(const ListQuery& query) const;
@@ -70,11 +68,8 @@ class NameService : public DirectoryService, private ObjectObserver {
   const uint64_t epoch_;
   MissingObjects& missing_;
   const replication::Reconciler& reconciler_;
-  MemberService& members_;
+  ClusterFolders& folders_;
   std::deque<Waiting> waiting_;  // the earliest first
-  // Every name that the table shows, and those in doubtful_. They share the table's memory.
-  NameIndex names_;
-  std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last
 };
 
 }  // namespace obj::directory

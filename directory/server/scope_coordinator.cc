@@ -252,8 +252,12 @@ bool ScopeCoordinator::may_have_member(ScopeId id) const {
 
 // The node has reported the open as a use before this request.
 void ScopeCoordinator::open(NodeId from, const ScopeRequest& request) {
-  Scope& scope = scopes_[request.id];
   const Version now = clock_.stamp();
+  // The writer of the parts names that setting. Anybody else has found the scope by its manifest.
+  if (request.name.starts_with(kFileScopePrefix) && !request.is_lasting &&
+      find(request.id) == nullptr)
+    return mail(from, ScopeAnswer{request.number, now, ScopeAnswer::kHasEnded});
+  Scope& scope = scopes_[request.id];
   ScopeRecord record =
       scope.record.value_or(ScopeRecord{.id = request.id,
                                         .born = now,
@@ -294,14 +298,34 @@ void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
     const ScopeRecord& record = *scope->second.record;
     if (!request.access.may_change(record.owner))
       return mail(from, ScopeAnswer{request.number, now, record.owner});
-    end.version = clock_.stamp();
-    if (record.is_adopted) end.kept_until = now + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
+    end = end_of(record);
   } else if (awake_ns_ < loss_timeout_ns_) {
     end.kept_until = now + kKeptNs;  // a node that a new store has not met may use the scope
   }
   store(end);
   const uint64_t flush = expects_member(nodes_, cluster_, awake_ns_) ? 0 : post_flush();
   waiting_.push_back({from, {request.number, now}, false, flush, request.id});
+}
+
+ScopeEnd ScopeCoordinator::end_of(const ScopeRecord& record) {
+  ScopeEnd end{.id = record.id, .version = clock_.stamp()};
+  if (record.is_adopted)
+    end.kept_until = end.version + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
+  return end;
+}
+
+uint64_t ScopeCoordinator::set_lasting(ScopeId id, bool is_lasting) {
+  const ScopeRecord* const known = find(id);
+  if (known == nullptr || known->is_lasting() == is_lasting) return 0;
+  advance();
+  ScopeRecord record = *known;
+  record.lasting = {clock_.stamp(), is_lasting ? 1U : 0U};
+  store(scopes_.at(id), record);
+  return last_change_;
+}
+
+void ScopeCoordinator::end(ScopeId id) {
+  if (const ScopeRecord* const record = find(id)) store(end_of(*record));
 }
 
 // ---- decisions ----------------------------------------------------------------------------------

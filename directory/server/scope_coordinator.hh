@@ -69,6 +69,22 @@ class ScopeCoordinator {
   // Whether an end that is owed, kept or recent has freed the scope's put of that version.
   bool has_freed(ScopeId scope, Version put) const;
 
+  // Null: the scope has ended, or never began.
+  const ScopeRecord* find(ScopeId id) const {
+    const auto found = scopes_.find(id);
+    return found != scopes_.end() && found->second.record ? &*found->second.record : nullptr;
+  }
+  template <class Visit>
+  void for_each(Visit&& visit) const {
+    for (const auto& [id, scope] : scopes_) {
+      if (scope.record) visit(*scope.record);
+    }
+  }
+  // For the scopes of files, which the leader itself keeps and ends. Both ignore a scope that has
+  // ended. The first returns the store's change, or 0.
+  uint64_t set_lasting(ScopeId id, bool is_lasting);
+  void end(ScopeId id);
+
  private:
   static constexpr uint64_t kSecondNs = 1'000'000'000;
   // A scope that waits for a silent node is looked at this often at most.
@@ -149,6 +165,7 @@ class ScopeCoordinator {
   template <class Other>
   void take(NodeId /*from*/, const Other& /*message*/) {}  // it is for nodes
   void open(NodeId from, const ScopeRequest& request);
+  ScopeEnd end_of(const ScopeRecord& record);
   void end_by_hand(NodeId from, const ScopeRequest& request);
 
   void store(Scope& scope, const ScopeRecord& record);

@@ -96,6 +96,8 @@ class ScopeService : public DirectoryService, private ScopeNodes {
     return std::min(coordinator_->next_deadline_ns(), orphans_.next_deadline_ns());
   }
 
+  // Null unless this directory has an epoch.
+  ScopeCoordinator* coordinator() { return coordinator_ ? &*coordinator_ : nullptr; }
   // Whether an end of the scope has freed its puts of that version.
   bool has_freed(ScopeId scope, Version put) const {
     return coordinator_ && coordinator_->has_freed(scope, put);

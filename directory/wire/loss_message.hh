@@ -59,14 +59,13 @@ struct DirectoryFigures {
   friend bool operator==(const DirectoryFigures&, const DirectoryFigures&) = default;
 };
 
-// Folders that may lack kept objects of a node, whose loss no leader has watched.
+// A folder that may lack kept objects, whose loss no leader has watched.
 struct Gap {
-  NodeId node = kNoNode;
-  bool is_away = false;                // it may yet return with them
-  Version since = 0;                   // later puts are not affected; 0: the leader still rebuilds
-  std::vector<std::string> folders{};  // one empty name stands for all
+  NodeId away = kNoNode;  // a node that may yet return with them
+  Version since = 0;
+  std::string folder{};  // empty: all folders
 
-  static auto fields(auto& m) { return std::tie(m.node, m.is_away, m.since, m.folders); }
+  static auto fields(auto& m) { return std::tie(m.away, m.since, m.folder); }
   friend bool operator==(const Gap&, const Gap&) = default;
 };
 
@@ -85,10 +84,14 @@ struct Health {
   std::optional<EtcdHealth> etcd{};
   uint32_t gap_count = 0;
   std::vector<Gap> gaps{};  // the first of them
+  // What killed writers of release 0.5 have left.
+  std::vector<std::string> nameless_scopes{};  // the first kGapsMax of files that have no name
+  bool has_intents = false;
 
   static auto fields(auto& m) {
     return std::tie(m.nodes_absent, m.absent_nodes, m.missing_objects, m.lost_objects, m.declared,
-                    m.store_trouble, m.figures, m.etcd, m.gap_count, m.gaps);
+                    m.store_trouble, m.figures, m.etcd, m.gap_count, m.gaps, m.nameless_scopes,
+                    m.has_intents);
   }
   friend bool operator==(const Health&, const Health&) = default;
 };

@@ -97,8 +97,7 @@ AnswerRecord to_wire(const Answer& answer, bool is_brief) {
           .copies_known = answer.copies_known,
           .status = static_cast<uint8_t>(answer.status),
           .copies_shown = static_cast<uint8_t>(answer.copies_shown),
-          .attribute_bytes =
-              is_brief ? brief_code(answer.shape.attributes) : attribute_bytes(answer.shape),
+          .attribute_bytes = is_brief ? brief_code(answer.shape) : attribute_bytes(answer.shape),
           .version = answer.shape.version};
 }
 
@@ -124,7 +123,10 @@ bool from_brief_code(uint16_t code, AttributesRef& attributes) {
   static const std::array kByCode{
       AttributesRef(), AttributesRef({.is_replacing = true}),
       AttributesRef({.retention = Retention::kCache}),
-      AttributesRef({.retention = Retention::kCache, .is_replacing = true})};
+      AttributesRef({.retention = Retention::kCache, .is_replacing = true}),
+      // Any scope and any name make may_be_manifest() true.
+      AttributesRef({.scope = 1, .name = "?"}),
+      AttributesRef({.scope = 1, .name = "?", .is_replacing = true})};
   if (code >= kByCode.size()) return false;
   attributes = kByCode[code];
   return true;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "base/files.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 #include "directory/wire/layout.hh"
@@ -115,9 +116,10 @@ bool says_nothing(const ChangeRecord& record);
 }
 
 // What a brief answer has in place of attributes.
-inline uint16_t brief_code(const AttributesRef& attributes) {
-  return static_cast<uint16_t>((attributes.is_replacing() ? 1 : 0) |
-                               (attributes.is_cache() ? 2 : 0));
+inline uint16_t brief_code(const ObjectShape& put) {
+  const AttributesRef& attributes = put.attributes;
+  const int kind = attributes.is_cache() ? 2 : may_be_manifest(put.data_bytes, attributes) ? 4 : 0;
+  return static_cast<uint16_t>((attributes.is_replacing() ? 1 : 0) | kind);
 }
 // All answers with one code share their attributes. False: no attributes have this code.
 [[nodiscard]] bool from_brief_code(uint16_t code, AttributesRef& attributes);

@@ -369,6 +369,7 @@ how many other objects there are.
 A listing of the cluster has every put that had returned when it began. If a page may lack objects, the call returns
 OBJ_EUNAVAILABLE and the cursor stays, so that you can repeat it. *obj_delete_prefix*() deletes what is known, and then
 returns the same. With OBJ_LIST_PARTIAL both succeed, and *obj_list_gaps*() tells why objects may be left out.
+A folder that may have lost files which no directory can name has the lost entry .objd-gap. Deleting that entry accepts the loss.
 
 This loop lists one level of names. The item of a common prefix has the size 0.
 
@@ -385,6 +386,31 @@ while (!cursor.done && obj_list_items(client, "run-7/", "/", 0, &cursor,
 *obj_delete_prefix*() passes over objects that the user may not delete, and returns OBJ_ENOTOWNER at the end.
 
 ; obj.h from obj_entry
+
+# FILES
+
+These calls use names as paths, as *objctl* and Python's objd:// do. This code streams a file of any size, and then gives
+it its final name:
+
+```
+struct obj_put_options put = OBJ_PUT_OPTIONS_INIT;
+struct obj_file *file;
+put.name = "run-7/log.tmp";
+put.flags = OBJ_PUT_REPLACE;
+if (obj_file_create(client, &put, NULL, &file) != OBJ_OK)
+        return -1;
+if (obj_file_write(file, text, size, 30000) != OBJ_OK ||
+    obj_file_close(file, 30000, NULL) != OBJ_OK) {
+        obj_file_abort(file);
+        return -1;
+}
+return obj_rename(client, put.name, "run-7/log", 30000, NULL);
+```
+
+A read of a file in parts by *obj_read_ranges*() asks for the file's parts each time, and its asynchronous form waits for them when
+it is collected. *obj_file_stat*() and *obj_file_read*() ask once.
+
+; obj.h from obj_file_stat
 
 # NON-BLOCKING CALLS
 
@@ -445,7 +471,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 - OBJ_EEXISTS refers to any node, and its message has the size of the existing object.
 - OBJ_ELIMIT also stands for the limits in objd's settings.
 - OBJ_ETOOLARGE also means that the objects of one *obj_get_many*() do not fit together.
-- OBJ_ECANCELLED also comes from _is_cancelled_ of *obj_read_ranges*() or of a stream.
+- OBJ_ECANCELLED also comes from _is_cancelled_ of *obj_read_ranges*(), of a stream or of a file.
 - OBJ_ENOTOWNER, with *access* = owner (*objd.conf*(5)), also means that the object or scope is another user's, or that the
   call needs an administrator.
 - OBJ_EUNAVAILABLE has a message that names the node and the cause.

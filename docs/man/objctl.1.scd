@@ -53,7 +53,7 @@ These options may come before or after the command.
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
 	it is complete, and a failed put leaves nothing behind.
 
-	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. It also
+	The put fails if the file changes meanwhile. It also
 	fails if any node has an object with that id, so of several puts of one id, one succeeds. When it has
 	returned, every node finds the object.
 
@@ -62,10 +62,11 @@ These options may come before or after the command.
 	prints, and 0 succeeds only if there is no object. It fails if the object is lost. A put without it ends the loss.
 
 	A replace inherits the old object's replicas, durability and scope, unless the options name them. With *--no-inherit* it
-	has only its own options, like a new object. It never inherits a TTL or *--cache*. The files of a folder, and the
-	replace of a file that is stored in parts, inherit nothing.
+	has only its own options, like a new object. It never inherits *--cache*, and a TTL only with *--if-version*. The files of a folder
+	inherit nothing.
 
-	The name is stored with the object. objctl refuses a name of more than 1024 bytes.
+	The name is stored with the object. objctl refuses a name of more than 1024 bytes. A file with a name may be larger than the arena,
+	and is then stored in parts. A private or executable file keeps its mode.
 
 	The object is kept: it may be spilled or moved, but is never dropped. When there is no room anywhere, a put waits and
 	then fails with a message that names who holds the memory. With *--cache*, objd drops the object when it needs
@@ -82,27 +83,27 @@ These options may come before or after the command.
 	Store each file below _FOLDER_ as _NAME_/_PATH_, and print *name:*_NAME_/. _NAME_ is the folder's own name by
 	default. Python reads these files as objd://_NAME_/_PATH_. The options of *put* apply to each file, except for
 	*--if-version*. objctl stores empty folders, but no times.
-	Of the permissions only the executable bit travels, as the metadata "objd:executable", unless *--metadata* is given.
+	Each file keeps its mode. One below a folder that keeps other users out is stored as private.
 
-	objctl follows symbolic links. It stores nothing if it finds a broken link, a loop of links, a pipe, a socket or a
-	device, or if a name would belong to both a file and a folder. Links to folders may repeat 1,000,000 paths at most.
+	objctl follows symbolic links to files, and stores all other links as links. It stores nothing if it finds a pipe, a socket or a
+	device, or if a name would belong to both a file and a folder. The put fails if a path, size or time in _FOLDER_ changes meanwhile.
 	A file that is already stored needs *--replace*. Stored files that _FOLDER_ lacks then stay, with a warning. *--delete* implies
-	*--replace*, and removes them. *rm --prefix* _NAME_/ deletes a whole folder.
+	*--replace*, and removes them; it refuses a _FOLDER_ without files. *rm --prefix* _NAME_/ deletes a whole folder.
 
-	The files appear one by one, and until the last the object _NAME_/.objd-put-_HEX_/ makes *get* wait. Of two puts that write the same
-	files at the same time, at most one succeeds. A put that fails or is interrupted removes the files that it has added. If it has replaced
-	files, or was killed, *get* fails until a put of all its files, or one with *--delete*, has succeeded.
+	The files appear one by one, and until the last the object _NAME_/.objd-put-_KEY_/ makes readers wait. Puts of different files may run at
+	once. A put with *--delete* ends those in its folder, and later ones wait for it, for 60 s or *--timeout*. A put that fails or is interrupted
+	removes the files that it has added. If it has replaced files, or was killed, *get* fails until a put of the same paths with *--replace*,
+	or one with *--delete*, has succeeded.
 
 	objctl stores a file above half of the arena in parts, so a node with storage takes files that are larger than its
 	memory. With *--cache*, *--ttl* or a scope, each file is one object and must fit into the arena; the scope of
-	*objrun*'s own store does not count. *put --replace* and
-	*rm --prefix* free the parts of a file, but *put-many* and *rm* _ID_ do not.
+	*objrun*'s own store does not count. Any delete or replace of the file frees its parts.
 
 *get* _ID_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
 *get* *--name* _NAME_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
 	Write an object's data to _FILE_, directly from the store's memory. The file appears, or replaces an
-	existing one, atomically when it is complete. objctl keeps an existing file's permissions and follows a
-	symbolic link. With *-* or without _FILE_, it writes to standard output. It writes binary data to a
+	existing one, atomically when it is complete. objctl keeps an existing file's permissions, unless the stored file is more private,
+	and follows a symbolic link. With *-* or without _FILE_, it writes to standard output. It writes binary data to a
 	terminal only with an explicit *-*.
 
 	Without *--timeout*, objctl waits for an object that is being created, is in storage, or is on another
@@ -124,18 +125,23 @@ These options may come before or after the command.
 
 	objctl assembles a file that is stored in parts.
 
-*get* *name:*_NAME_ _FOLDER_ [*--partial*] [*--sync*] [*--no-progress*]
+*get* *name:*_NAME_ _FOLDER_ [*--delete*|*--merge*] [*--partial*] [*--sync*] [*--no-progress*]
 	If no object has this name, write the files below _NAME_/ on all nodes into _FOLDER_. Files from 1 MiB on travel through
 	copies in this node's free memory, so nodes that get one folder pass it on to each other. *--timeout* applies to each 8 MiB.
-	Several processes may get one folder into the same place. A new _FOLDER_ appears when it is complete; SIGKILL leaves a
-	hidden .objctl-partial-_HEX_ beside it. In an existing one, each file is replaced atomically, and other files stay.
+	Files get their stored mode, less the umask.
 
-	objctl never writes outside _FOLDER_. It writes nothing if a stored path has a component that is empty, "." or "..",
-	if a name belongs to both a file and a folder, or if a symbolic link within _FOLDER_ is in the way.
+	objctl writes into a hidden folder, .objctl-partial-_HEX_, so a failed read leaves _FOLDER_ unchanged. A new _FOLDER_ appears when it
+	is complete, and in an existing one each file is replaced atomically. The next get removes a hidden folder that SIGKILL has left.
+	Several processes may get one folder into the same place.
+
+	objctl refuses a _FOLDER_ that has files which the stored folder lacks. *--delete* removes them, and *--merge* keeps them.
+
+	objctl never writes outside _FOLDER_, and makes stored links last. It writes nothing if a stored path has a component that is empty, "." or "..",
+	or if a name belongs to both a file and a folder. Only *--delete* removes a file or link that stands where a folder belongs.
 
 	The command writes a whole folder or fails. It waits for 60 s or *--timeout* while a put or removal of the folder is unfinished,
-	a silent node may have files of it, or the cluster has no leader. It fails at once if a file is lost, or may have been lost in a
-	crash; see *forget*. *--partial* takes the files that are there, with a warning. objctl cannot notice cache objects that were evicted, or files that have expired.
+	a silent node may have files of it, or the cluster has no leader. It fails at once if a file is lost, or may have been lost unnoticed;
+	see *forget*. The get of an absent file of that folder does the same. *--partial* takes the files that are there, with a warning. objctl cannot notice cache objects that were evicted, or files that have expired.
 
 	With *--timeout*, objctl also waits for a folder that is not there yet. End _NAME_ with a slash to say that it is a folder.
 	Otherwise objctl cannot tell a folder from an absent object while no directory answers.
@@ -170,8 +176,8 @@ These options may come before or after the command.
 	Named objects come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints
 	names page by page. It waits up to 8 s for a directory that is rebuilding. A node that is alone lists its own objects.
 
-	The command fails at the first page that may be incomplete, as when a silent node has such names, the cluster has no
-	leader, or a crash may have taken files of a folder; see *forget*. *--partial* lists what is known, with a warning.
+	The command fails at the first page that may be incomplete, as when a silent node has such names, or the cluster has no
+	leader. *--partial* lists what is known, with a warning. A folder that may have lost files has the lost entry .objd-gap; see *forget*.
 
 	*--local* lists the objects and copies in this node's memory and storage, and asks no other node. *--cluster* is
 	the default.
@@ -210,8 +216,11 @@ These options may come before or after the command.
 	how many it deleted, the missing and lost ones included. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
 	and needs *--force*.
 
-	If the cluster cannot name all objects, as while a node has not joined a new leader, objctl deletes those that are
-	known, says why others may stay, and fails. *--partial* makes that a warning.
+	Readers of a folder wait until its removal has finished, also if that is killed. The removal ends the puts in the folder,
+	and waits 60 s or *--timeout* for a put or removal above it.
+
+	If the cluster cannot name all objects, as while a node that may have files of a folder is away, the command says so
+	and fails. With *--partial* it deletes those that are known, and warns.
 
 *pin* _ID_... *--owner* _NAME_
 	Keep objects in memory until *unpin* or *rm*, on behalf of an owner, which is a name of 1 to 31 bytes.
@@ -597,9 +606,9 @@ add new ones.
 	counts the kept objects that have no copy and are not yet lost, and lost_objects those that are. These are
 	the last leader's numbers for the whole cluster. losses counts all losses that this node has heard of.
 
-	gap_count counts the nodes whose folders may lack files; see *forget*. gaps has up to 8 of them, each with node, away (it may yet
-	return with the files), since (a version; null while the leader rebuilds) and folders (null for all). A node
-	that is alone has gap_since at the top of its status instead, while it has a gap.
+	gap_count counts the folders that may lack files; see *forget*. gaps has up to 8 of them, each with folders (null for all), since
+	(a version), away and node (a node that may yet return with the files, or 0). nameless_scopes and has_intents show what killed writers
+	of release 0.5 have left. A node that is alone has these fields at the top of its status, and gap_since while it has a gap.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
 	and bytes, of which done_objects and done_bytes are safe on other nodes, short_objects (with fewer replicas

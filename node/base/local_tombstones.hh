@@ -53,6 +53,7 @@ class LocalTombstones : private RecordListener {
     remove();
     is_deleting_ = was_deleting;
   }
+  bool is_deleting() const { return is_deleting_; }
   // `listener` hears of each record that goes for another reason, such as an eviction. Such a
   // record can return after a crash too, and a later delete must wait for it.
   void on_dropped(std::function<void(const ObjectId&)> listener) {

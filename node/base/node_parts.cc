@@ -215,6 +215,28 @@ const SpillCopy* NodeParts::find_cold(const ObjectId& id) const {
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;
 }
 
+std::optional<ListedObject> NodeParts::find_listed(const ObjectId& id) const {
+  const std::optional<directory::ObjectShape> put = held_put(id);
+  if (!put) return std::nullopt;
+  return ListedObject{.id = id,
+                      .state = is_cold(id) ? ListedState::kSpilled : ListedState::kSealed,
+                      .data_bytes = put->data_bytes,
+                      .metadata_bytes = put->metadata_bytes,
+                      .version = put->version,
+                      .attributes = put->attributes};
+}
+
+bool NodeParts::is_file_scope(ScopeId scope) const {
+  const auto* const record = scope != kNoScope ? lifetimes->table().find(scope) : nullptr;
+  return record != nullptr && record->is_of_file();
+}
+
+bool NodeParts::refuse_file(RequestId request, const Attributes& put) const {
+  if (put.name.empty() || !is_file_scope(put.scope)) return false;
+  answer(request, Outcome::kTooLarge, kFileInPartsText);
+  return true;
+}
+
 std::string NodeParts::scope_text(ScopeId scope) const {
   return lifetimes != nullptr ? lifetimes->table().name_of(scope) : scope_id_text(scope);
 }

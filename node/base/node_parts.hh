@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "base/done_callback.hh"
+#include "base/files.hh"
+#include "base/listing.hh"
 #include "base/loop/timer_queue.hh"
 #include "base/loop/workers.hh"
 #include "directory/replication_messages.hh"
@@ -21,7 +23,6 @@
 #include "node/base/daemon_pins.hh"
 #include "node/base/local_puts.hh"
 #include "node/base/local_tombstones.hh"
-#include "node/base/lone_gap.hh"
 #include "node/base/node_lease.hh"
 #include "node/base/read_leases.hh"
 #include "node/base/saved_clock.hh"
@@ -123,6 +124,17 @@ struct NodeParts {
   // The put that this node has sealed in memory, or in storage.
   std::optional<directory::ObjectShape> held_put(const ObjectId& id) const;
   std::optional<uint32_t> held_origin(const ObjectId& id) const;
+  // The same put, as a listing shows it.
+  std::optional<ListedObject> find_listed(const ObjectId& id) const;
+  // The scope owns the parts of a file. False also if this node does not know the scope.
+  bool is_file_scope(ScopeId scope) const;
+  // Answers a request that would treat the manifest of a file in parts as a value, and returns
+  // true. `put` is a Placement, an ObjectShape or a SpillCopy.
+  template <class Put>
+  bool refuses_manifest(RequestId request, const Put& put) const {
+    return may_be_manifest(put.data_bytes, put.attributes) && refuse_file(request, *put.attributes);
+  }
+  bool refuse_file(RequestId request, const Attributes& put) const;
   // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
   const SpillCopy* find_cold(const ObjectId& id) const;
   // This node has the object, but does not know yet whether it was deleted.
@@ -156,7 +168,6 @@ struct NodeParts {
   ReadLeases leases;  // that other nodes are given
   NodeLease own_lease;
   SavedClock saved_clock;
-  LoneGap lone_gap;
   StagedPuts staged{*this};
   LocalPuts puts{store, staged};
 

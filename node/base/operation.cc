@@ -173,7 +173,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kCallWait: return op::CallWait{request.get.call, request.get.timeout_ms};
     case RequestOp::kCallEnd: return op::CallEnd{request.get.call};
     case RequestOp::kWait: return op::Wait{id, request.get.timeout_ms};
-    case RequestOp::kDelete: return op::Delete{id};
+    case RequestOp::kDelete: return op::Delete{id, request.put.terms};
     case RequestOp::kPin:
     case RequestOp::kUnpin: {
       std::string owner = owner_of(request);

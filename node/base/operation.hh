@@ -89,6 +89,7 @@ struct Wait {
 };
 struct Delete {
   ObjectId id;
+  session::PutTerms terms{};
 };
 struct Pin {
   ObjectId id;

@@ -81,6 +81,7 @@ bool GetService::awaits_confirmation(const ObjectId& id) const {
 // A poll asks only this node. It starts a restore for the next get.
 Outcome GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
   if (const auto found = parts_.store.find_sealed(id)) {
+    if (parts_.refuses_manifest(request, *found)) return Outcome::kTooLarge;
     parts_.answers.set_pin(request.session, pin_cell, found->ref);
     answer(request, *found);
     return Outcome::kOk;
@@ -139,6 +140,7 @@ void GetService::restore(RequestId request, const op::Restore& restore) {
 void GetService::start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                              const std::string& owner) {
   if (const auto found = parts_.store.find_sealed(id)) {
+    if (parts_.refuses_manifest(request, *found)) return;
     if (owner.empty()) return answer(request, *found);
     return parts_.answer(request, parts_.store.pin(id, owner));
   }
@@ -548,6 +550,10 @@ inline void GetService::answer(RequestId request, const CallMember& member) {
     static const std::string kNoReason;
     return parts_.answer(request, is_stored ? Outcome::kOk : member.outcome,
                          member.reason == 0 ? kNoReason : call.reasons[member.reason - 1]);
+  }
+  if (found->data_bytes == kManifestBytes && call.kind != Call::Kind::kWait &&
+      parts_.refuses_manifest(request, *found)) [[unlikely]] {
+    return;
   }
   if (call.kind == Call::Kind::kPin) {
     return parts_.answer(request, parts_.store.pin(member.id, call.owner));

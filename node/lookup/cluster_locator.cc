@@ -160,7 +160,7 @@ session::Presence ClusterLocator::presence_of(const directory::Answer& answer) c
   // Without this node's outdated report, the leader might know of a holder that is silent.
   const bool is_unsure = !answer.shown().empty() && answer.shape.attributes.is_kept();
   if (!nearest) return {.place = is_unsure ? Place::kUnknown : Place::kNowhere};
-  return {answer.shape.data_bytes, answer.shape.metadata_bytes, *nearest};
+  return presence_at(*nearest, answer.shape);
 }
 
 }  // namespace obj

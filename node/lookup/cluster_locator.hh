@@ -26,6 +26,14 @@ struct Whereabouts : session::VersionedPresence {
   bool is_absent = false;   // as in session::LookupHolders
 };
 
+// `put` is a Placement, a SpillCopy or an ObjectShape.
+template <class Put>
+session::Presence presence_at(session::Place place, const Put& put) {
+  const bool is_suspect = may_be_manifest(put.data_bytes, put.attributes);
+  return {put.data_bytes, put.metadata_bytes | (is_suspect ? session::Presence::kMayBeManifest : 0),
+          place};
+}
+
 // It calls an object absent only if the directory has said so after the get began, and the holder
 // of the get's ticket does not have it either.
 //

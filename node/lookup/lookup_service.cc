@@ -153,10 +153,10 @@ Whereabouts LookupService::find_here(const ObjectId& id, Whereabouts elsewhere, 
   if (local && local->sealed) {
     if (is_use) parts_.store.uses().refresh(local->placement.ref);
     const Placement& here = local->placement;
-    return {{{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version}};
+    return {{presence_at(Place::kLocalMemory, here), here.version}};
   }
   if (const SpillCopy* const copy = parts_.find_cold(id)) {
-    return {{{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version}};
+    return {{presence_at(Place::kLocalStorage, *copy), copy->version}};
   }
   if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (parts_.is_withheld(id)) return {};

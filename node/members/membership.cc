@@ -32,10 +32,10 @@ Membership::Membership(NodeParts& parts, directory::DirectoryClient& directory,
     record_ = decode_record<Record>(entry.value).value_or(Record());
   }
   directory_.set_mark(record_.mark);
-  if (record_.life != 0) {
-    if (!record_.is_handover || parts.store.table().first_unused() > 0) life_ = record_.life;
-    save_life(0, false);
-  }
+  const bool goes_on = !record_.is_handover || parts.store.table().first_unused() > 0;
+  if (record_.life != 0 && goes_on) life_ = record_.life;
+  if (record_.storage_life == 0) record_.storage_life = parts.self.incarnation;
+  save_life(0, false);
   parts.store.clock().observe(record_.unconfirmed_from);
 }
 
@@ -94,7 +94,8 @@ void Membership::greet() {
                          .mark = directory_.mark(),
                          .has_storage = parts_.storage != nullptr,
                          .was_admitted = was_admitted_,
-                         .life = life_});
+                         .life = life_,
+                         .storage_life = record_.storage_life});
 }
 
 void Membership::take(const membership::More& /*more*/) {
@@ -204,8 +205,8 @@ uint64_t Membership::save_mark_ns() const {
 }
 
 void Membership::save(uint64_t store, Version unconfirmed_from) {
-  const Record record{store,         unconfirmed_from, directory_.mark(),
-                      record_.drain, record_.life,     record_.is_handover};
+  const Record record{store,        unconfirmed_from,    directory_.mark(),   record_.drain,
+                      record_.life, record_.is_handover, record_.storage_life};
   if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
   saved_ns_ = parts_.store.clock().now_ns();
   parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
@@ -239,7 +240,7 @@ void Membership::say_goodbye(bool is_leaving, bool has_lost) {
   if (!has_lost) save_life(life_, false);
   is_leaving_ = is_leaving;
   awaits_left_ = is_leaving || is_welcome();
-  send(membership::Goodbye{is_leaving, has_lost});
+  send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
   timer_.wake();
 }

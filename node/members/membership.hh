@@ -46,8 +46,11 @@ class Membership : private directory::TopicListener {
   Membership(NodeParts& parts, directory::DirectoryClient& directory, UnconfirmedPolicy policy,
              Events events);
 
-  // The node may lack kept objects of its last process, as after a crash. Call it before any step.
-  void begin_new_life() { life_ = parts_.self.incarnation; }
+  // The node may lack kept objects that its storage has had. Call it before any step.
+  void begin_new_life() {
+    life_ = record_.storage_life = parts_.self.incarnation;
+    save_life(0, false);
+  }
 
   // With true, this node's clients need no lease, and a standby may say where an object is.
   void allow_stale_reads(bool is_allowed);
@@ -76,7 +79,7 @@ class Membership : private directory::TopicListener {
   bool is_saving_drain() const { return timer_.now_ns() < saving_drain_until_ns_; }
 
   // Tells the leader that this node stops serving. With `is_leaving`, it also ends its membership.
-  // See membership::Goodbye for `has_lost`.
+  // `has_lost`: the last copies of kept objects end with this process, and so does its life.
   void say_goodbye(bool is_leaving, bool has_lost = false);
   // The process must not end yet: a leader drops what it has not handled of a closed connection.
   bool is_saying_goodbye() const { return awaits_left_ && directory_.has_leader(); }
@@ -119,9 +122,11 @@ class Membership : private directory::TopicListener {
     // That the next process continues, or 0. After a handover it does so only with the objects.
     uint64_t life = 0;
     bool is_handover = false;
+    uint64_t storage_life = 0;  // see membership::Hello
 
     static auto fields(auto& m) {
-      return std::tie(m.store, m.unconfirmed_from, m.mark, m.drain, m.life, m.is_handover);
+      return std::tie(m.store, m.unconfirmed_from, m.mark, m.drain, m.life, m.is_handover,
+                      m.storage_life);
     }
     friend bool operator==(const Record&, const Record&) = default;
   };

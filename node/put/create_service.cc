@@ -129,7 +129,7 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
                   "objd has started");
     return true;
   }
-  if (parts_.is_draining()) {
+  if (parts_.is_draining() && !is_sole_mark(attributes->name)) {
     parts_.answer(request, Outcome::kUnavailable,
                   "this node is draining and takes no puts: use another node, or end the drain "
                   "with `objctl drain --cancel`");
@@ -197,10 +197,12 @@ void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
   if (refuse_over_withheld(parts_, request, put.id, put.attributes)) return;
-  if (parts_.admission.waiting() > 0 || parts_.store.room().is_clearing()) {
+  // A removal makes room, and so must not wait for it.
+  const auto is_removal = [&put] { return is_sole_mark(put.attributes->name); };
+  if ((parts_.admission.waiting() > 0 || parts_.store.room().is_clearing()) && !is_removal()) {
     return parts_.answer(request, Outcome::kNoRoom);
   }
-  if (refuse_at_limit(request, put.id)) return;
+  if (!governor_.admits(put.id) && !is_removal() && refuse_at_limit(request, put.id)) return;
   CreateSpec spec{put.id, put.data_bytes, put.metadata_bytes, request.session};
   spec.attributes = put.attributes;
   const auto created = parts_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);

@@ -32,8 +32,12 @@ void Lifetimes::attach(directory::DirectoryClient& client) {
   leader_.emplace(table_, index_, client);
 }
 
+void Lifetimes::begin_alone(LoneFolders::Start start) {
+  alone_.emplace(parts_, table_, timer_, start);
+}
+
 void Lifetimes::keep_house() {
-  if (!leader_ && !alone_) alone_.emplace(table_, parts_.store.clock(), parts_.journal, timer_);
+  if (!leader_ && !folders().is_empty()) timer_.wake();
   if (std::exchange(has_record_expired_, false)) parts_.saved_clock.save_now(parts_.store.clock());
   index_.read_clock();
 }

@@ -22,6 +22,7 @@
 #include "node/base/local_puts.hh"
 #include "node/base/node_parts.hh"
 #include "node/scope/lifetime_index.hh"
+#include "node/scope/lone_folders.hh"
 #include "node/scope/scope_lives.hh"
 #include "node/scope/scope_table.hh"
 #include "node/storage/spilled_objects.hh"
@@ -59,35 +60,40 @@ class ClusterScopeLeader : public ScopeLeader, private directory::TopicListener 
   directory::DirectoryClient& client_;
 };
 
-// Connects a ScopeTable to a ScopeCoordinator inside a node that is alone.
+// The leader inside a node that is alone. It connects a ScopeTable to a ScopeCoordinator, and has
+// the node's folders.
 //
-// Lifetime: the constructor's arguments must outlive it. `journal` may be null. `timer` must call
-//           step().
+// Lifetime: the constructor's arguments must outlive it. `timer` must call step().
 class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
  public:
-  OwnScopeLeader(ScopeTable& table, VersionClock& clock, Journal* journal, Timer& timer)
+  OwnScopeLeader(NodeParts& parts, ScopeTable& table, Timer& timer, LoneFolders::Start start)
       : table_(table),
         timer_(timer),
-        store_(open_store(journal, clock.stamp(), timer)),
+        store_(open_store(parts.journal, parts.store.clock().stamp(), timer)),
         decisions_(*store_) {
+    VersionClock& clock = parts.store.clock();
     decisions_.advance(clock.now_ns());
     coordinator_.emplace(static_cast<ScopeNodes&>(*this), decisions_, clock,
                          directory::ScopeCoordinator::Options{.members = {kSelf}});
     table_.on_leader(*this, decisions_.epoch()->store);
     coordinator_->on_connected({kSelf, 1});
+    folders_.emplace(parts, decisions_, *coordinator_, timer, start);
   }
 
   void step(uint64_t now_ns) {
     decisions_.advance(now_ns);
+    folders_->step();
     coordinator_->step();
     decisions_.commit();
-    timer_.fire_by(std::min(coordinator_->next_deadline_ns(), decisions_.next_deadline_ns()));
+    timer_.fire_by(std::min({coordinator_->next_deadline_ns(), decisions_.next_deadline_ns(),
+                             folders_->next_deadline_ns()}));
   }
+  LoneFolders& folders() { return *folders_; }
 
   void send(std::span<const std::byte> batch) final { coordinator_->on_message(kSelf, batch); }
 
  private:
-  static constexpr directory::NodeId kSelf = 1;
+  static constexpr directory::NodeId kSelf = LoneFolders::kSelf;
 
   static std::unique_ptr<directory::DecisionStore> open_store(Journal* journal, uint64_t identity,
                                                               Timer& timer) {
@@ -106,7 +112,9 @@ class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
   Timer& timer_;
   const std::unique_ptr<directory::DecisionStore> store_;
   directory::Decisions decisions_;
-  std::optional<directory::ScopeCoordinator> coordinator_;  // made once the epoch has begun
+  // These are made once the epoch has begun.
+  std::optional<directory::ScopeCoordinator> coordinator_;
+  std::optional<LoneFolders> folders_;
 };
 
 // Copies on this node, since it started.
@@ -132,6 +140,13 @@ class Lifetimes {
   // Call these before the first keep_house(). Without a directory client the node is alone.
   void attach(Storage& storage);
   void attach(directory::DirectoryClient& client);
+
+  // Of a node that is alone. The first call begins to lead, and must follow attach().
+  LoneFolders& folders(LoneFolders::Start start = {}) {
+    if (!alone_) [[unlikely]]
+      begin_alone(start);
+    return alone_->folders();
+  }
 
   // Call it on each tick.
   void keep_house();
@@ -188,6 +203,7 @@ class Lifetimes {
     ListReader done;
   };
 
+  void begin_alone(LoneFolders::Start start);
   void step(uint64_t now_ns);
   void free(const LifetimeIndex::Due& due);
   void answer_lists(uint64_t now_ns);

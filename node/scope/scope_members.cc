@@ -134,6 +134,10 @@ void ScopeMembers::advance() {
 bool ScopeMembers::advance(Change& change) {
   const std::optional<Version> answer = table_.answer(change.number);
   const Access& access = change.asked.access;
+  if (answer && table_.refused_for(change.number) == directory::ScopeAnswer::kHasEnded) {
+    parts_.answer(change.request, Outcome::kNotFound, "its file has been removed or replaced");
+    return true;
+  }
   if (answer && table_.refused_for(change.number) != kNoUser) {
     parts_.refuse(change.request, access, attempt_of(change));
     return true;

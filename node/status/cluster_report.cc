@@ -93,18 +93,6 @@ Json json_of(const std::optional<directory::EtcdHealth>& etcd) {
           {"alarms", etcd->alarms}};
 }
 
-Json json_of(const std::vector<directory::Gap>& gaps) {
-  Json all = Json::array();
-  for (const directory::Gap& gap : gaps) {
-    const bool has_all = gap.folders == std::vector<std::string>{""};
-    all.push_back({{"node", gap.node},
-                   {"away", gap.is_away},
-                   {"since", gap.since != 0 ? Json(gap.since) : Json()},
-                   {"folders", has_all ? Json() : Json(gap.folders)}});
-  }
-  return all;
-}
-
 Json json_of(const DrainStatus& drain) {
   using enum DrainStatus::Stage;
   if (drain.stage == kOff) return {};
@@ -360,7 +348,7 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
   const PayloadCounts payload = cluster.payload();
   const Replication& replication = objects.replication;
   const directory::Health& health = objects.losses.health().last();
-  return text_of(
+  Json summary = Json(
       {{"node", cluster.self().node},
        {"address", cluster.address()},
        {"bypassed_tunnel", text_or_null(cluster.data_plane().bypassed_tunnel())},
@@ -386,8 +374,6 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
        {"absent_nodes", health.absent_nodes},
        {"missing_objects", health.missing_objects},
        {"lost_objects", health.lost_objects},
-       {"gap_count", health.gap_count},
-       {"gaps", json_of(health.gaps)},
        {"losses", objects.losses.health().losses()},
        {"reports_refused", objects.directory.reports_refused()},
        {"failure_domain", text_or_null(replication.failure_domain())},
@@ -412,6 +398,22 @@ std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64
         {{"neighbours", same_host.neighbours},
          {"readers", same_host.readers},
          {"read_bytes", same_host.read_bytes}}}});
+  summary.update(Json::parse(folders_summary(health)));
+  return text_of(summary);
+}
+
+std::string folders_summary(const directory::Health& health) {
+  Json gaps = Json::array();
+  for (const directory::Gap& gap : health.gaps) {
+    gaps.push_back({{"node", gap.away},
+                    {"away", gap.away != directory::kNoNode},
+                    {"since", gap.since},
+                    {"folders", gap.folder.empty() ? Json() : Json::array({gap.folder})}});
+  }
+  return text_of({{"gap_count", health.gap_count},
+                  {"gaps", gaps},
+                  {"nameless_scopes", health.nameless_scopes},
+                  {"has_intents", health.has_intents}});
 }
 
 namespace {

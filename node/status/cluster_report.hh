@@ -30,6 +30,9 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
 // {"node": 7, ...}: the part of the status report that is about the cluster, as JSON text.
 std::string cluster_summary(Cluster& cluster, const DirectTotals& direct, uint64_t now_ns);
 
+// {"gaps": ...}: what is amiss with files and folders, as JSON text.
+std::string folders_summary(const directory::Health& health);
+
 // Tests the path to `address` and calls `done` once, now or later. `cluster` null: the node is
 // alone.
 void report_peer(Cluster* cluster, const std::string& address, const ReportReader& done);

@@ -13,6 +13,7 @@
 #include "directory/listed.hh"
 #include "node/get/loss_watch.hh"
 #include "node/get/unconfirmed_copies.hh"
+#include "node/scope/lifetimes.hh"
 
 namespace obj {
 namespace {
@@ -50,15 +51,19 @@ std::optional<ListedObject> find_listed(const NodeParts& parts, const ObjectId& 
 
 void list_names(const NodeParts& parts, const ListQuery& query, PageBuilder& builder) {
   if (!parts.store.complete_names()) return;  // an empty page, and the client asks again
-  std::vector<NameIndex::Walk> indexes{NameIndex::Walk(parts.store.names())};
-  if (parts.storage != nullptr) indexes.emplace_back(parts.storage->spilled().names());
+  std::vector<const NameIndex*> indexes{&parts.store.names()};
+  if (parts.storage != nullptr) indexes.push_back(&parts.storage->spilled().names());
   const auto find = [&](const std::string& name) {
     auto object = find_listed(parts, object_id_from_name(name));
     if (object && object->attributes->name != name) object.reset();
-    if (object && query.is_cluster) builder.page.gaps |= parts.lone_gap.gaps_beside(*object);
+    if (object && query.is_of_files && object->state == ListedState::kCreating) object.reset();
     return object;
   };
-  add_named(indexes, query, find, builder);
+  if (query.is_cluster)
+    return parts.lifetimes->folders().rules().list(indexes, query, find, builder);
+  std::vector<NameIndex::Walk> walks;
+  for (const NameIndex* const index : indexes) walks.emplace_back(*index);
+  add_named(walks, query, find, builder);
 }
 
 // An object with a record is left to list_records(): the record stays in its place, while a
@@ -96,6 +101,7 @@ ListPage page_of_one(std::optional<ListedObject> object) {
 }
 
 ListPage page_of_node(const NodeParts& parts, const ListQuery& query) {
+  if (query.is_stat && query.is_cluster) return parts.lifetimes->folders().rules().stat(query);
   if (query.id) return page_of_one(find_listed(parts, *query.id));
   // A node that is alone has no replicas, and no other node to lose.
   if (query.selection != ListSelection::kAll) return page_of_one({});
@@ -146,13 +152,17 @@ void report_listing(NodeParts& parts, const ListQuery& query, uint64_t now_ns,
     for (ListedObject& object : page.objects) {
       add_skipped_time(object, ages);
       const ScopeId scope = object.attributes->scope;
-      object.scope_name = scope == kNoScope ? "" : parts.scope_text(scope);
+      if (scope != kNoScope && object.scope_name.empty())
+        object.scope_name = parts.scope_text(scope);
     }
     done(std::move(page));
   };
   parts.store.clock().advance(now_ns);
   if (!query.is_cluster || parts.cluster == nullptr) return complete(page_of_node(parts, query));
-  if (query.id) return look_up_in_cluster(*parts.cluster, *query.id, now_ns, complete);
+  if (query.id && !query.is_stat)
+    return look_up_in_cluster(*parts.cluster, *query.id, now_ns, complete);
+  if (const auto own = query.id && parts.may_read() ? parts.find_listed(*query.id) : std::nullopt)
+    return complete(page_of_one(own));
   parts.cluster->listing.list(query, now_ns, complete);
 }
 

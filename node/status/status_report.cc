@@ -300,8 +300,10 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
         Json::parse(cluster_summary(*sources.cluster, sources.sessions.direct_reads(), now_ns));
     report["cluster"]["outdated_secrets"] = sources.outdated_secrets;
     report["cluster"]["withheld_examples"] = withheld_examples(sources);
-  } else if (const Version since = sources.service.parts().lone_gap.since()) {
-    report["gap_since"] = since;
+  } else {
+    const directory::Health health = sources.service.parts().lifetimes->folders().health();
+    report.update(Json::parse(folders_summary(health)));
+    if (!health.gaps.empty()) report["gap_since"] = health.gaps.front().since;
   }
   if (sources.storage != nullptr) {
     report["storage"] = Json::parse(storage_report(*sources.storage));

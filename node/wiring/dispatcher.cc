@@ -9,6 +9,7 @@
 #include "node/get/unconfirmed_copies.hh"
 #include "node/members/membership.hh"
 #include "node/ranges/range_service.hh"
+#include "node/scope/lifetimes.hh"
 #include "store/owner_pins.hh"
 #include "store/shared/slot.hh"
 
@@ -104,7 +105,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Pin& args) { pin(request, args, caller.access); },
       [&](const op::Restore& args) { gets_.restore(request, args); },
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
-      [&](const op::Delete& args) { writes_.remove(request, args.id, caller.access); },
+      [&](const op::Delete& args) { writes_.remove(request, args.id, caller.access, args.terms); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
       [&](const op::ViewVersion& args) { tell_version(parts_, request, args); },
       [&](const op::Lookup& args) { lookups_.look_up(request, args); },
@@ -201,7 +202,7 @@ void Dispatcher::forget(RequestId request, const op::Forget& forget, const Acces
   const std::string what = forget.node != 0 ? "node " + std::to_string(forget.node) : "gaps";
   if (!parts_.permits_command(request, access, "forget", what)) return;
   if (parts_.cluster == nullptr && forget.node == 0) {
-    parts_.lone_gap.forget();
+    parts_.lifetimes->folders().forget_gaps();
     return parts_.answer(request, Outcome::kOk);
   }
   if (parts_.cluster == nullptr)
@@ -211,6 +212,8 @@ void Dispatcher::forget(RequestId request, const op::Forget& forget, const Acces
 
 void Dispatcher::spill(RequestId request, const op::Spill& spill) {
   parts_.counters.spills++;
+  if (const auto put = parts_.held_put(spill.id); put && parts_.refuses_manifest(request, *put))
+    return;
   if (parts_.storage == nullptr) {
     return parts_.answer(request, Outcome::kUnavailable,
                          "this objd has no storage: it has no spill_directory");

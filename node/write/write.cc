@@ -19,6 +19,8 @@ std::string noun_of(const Write& write) {
 std::string why_undecided(const NodeParts& parts, const Write& write) {
   using enum Write::Verdict::Kind;
   const bool has_leader = parts.cluster == nullptr || parts.cluster->directory.has_leader();
+  if (has_leader && write.wait == kStoring)
+    return "the directory has not recorded it: check its state_directory, or its etcd";
   if (has_leader && (write.stage == Write::Stage::kInLine || write.wait == kBusy))
     return "another write of it has not ended; try again";
   if (!has_leader || write.wait == kGranted) return parts.cluster->directory.why_no_leader();
@@ -41,6 +43,31 @@ std::string mismatch_text(Version found, Version wanted) {
     return "it does not exist, and the put asked for version " + std::to_string(wanted);
   return "it has version " + std::to_string(found) + ", and the put asked " +
          (wanted == 0 ? "that it does not exist" : "for version " + std::to_string(wanted));
+}
+
+// Nothing: the verdict is not about files.
+std::optional<WriteFailure> file_refusal(const Write& write, const Write::Verdict& verdict) {
+  using enum Write::Verdict::Kind;
+  const std::string above = write.claim.attributes->name.substr(0, verdict.data_bytes);
+  switch (verdict.kind) {
+    case kAbsent: return WriteFailure{Outcome::kNotFound, "there is no such file"};
+    case kIsFolder:
+      return WriteFailure{Outcome::kIsFolder, "a folder has this name: remove it, or use another"};
+    case kBelowFile:
+      return WriteFailure{
+          Outcome::kNotFolder,
+          "'" + above + "' is a file, and no folder: remove it, or use another name"};
+    case kMarked:
+      return WriteFailure{Outcome::kBusy, "a put or removal of '" + above + "' has not finished"};
+    case kUnmarked:
+      return WriteFailure{Outcome::kBusy, "another put or removal has taken its folder over"};
+    case kHolderAway:
+      return WriteFailure{Outcome::kUnavailable,
+                          "a node or spill directory that is away may have files of this folder: "
+                          "bring it back, or give them up with `objctl forget --gaps`"};
+    case kScopeEnded: return WriteFailure{Outcome::kNotFound, "its scope has ended during the put"};
+    default: return std::nullopt;
+  }
 }
 
 }  // namespace
@@ -67,6 +94,10 @@ WriteFailure unstaged_failure(const NodeParts& parts, const Write& write) {
 
 WriteFailure refusal_of(const Write& write, const Write::Verdict& verdict) {
   using enum Write::Verdict::Kind;
+  if (std::optional<WriteFailure> failure = file_refusal(write, verdict))
+    return std::move(*failure);
+  if (verdict.kind == kMismatch && write.claim.is_delete())
+    return {Outcome::kExists, "it has another version than the delete has named"};
   if (verdict.kind == kExists && verdict.node == directory::kNoNode) return {Outcome::kExists};
   if (verdict.kind == kExists) {
     return {Outcome::kExists, "it exists on node " + std::to_string(verdict.node) + ", with " +

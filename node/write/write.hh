@@ -73,6 +73,7 @@ struct Write {
   uint32_t origin = 0;
   Stage stage = Stage::kInLine;
   bool misses_fast = false;
+  bool is_for_lifetimes = false;                 // see Writes::remove_put()
   bool is_answered = false;                      // or no client waits for it
   bool is_counted = false;                       // in its scope's quota
   Verdict::Kind wait = Verdict::Kind::kGranted;  // the leader's last reason; kGranted: none

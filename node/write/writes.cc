@@ -86,6 +86,19 @@ bool Writes::has_open(const ObjectId& id) const {
                                               write->claim.kind != Claim::Kind::kExpected));
 }
 
+bool Writes::is_open(const ObjectId& id, ScopeId scope) const {
+  const Write* each = first(id);
+  while (each != nullptr && scope != kNoScope && each->claim.attributes->scope != scope)
+    each = each->next.get();
+  return each != nullptr;
+}
+
+uint64_t Writes::oldest_began_ns() const {
+  uint64_t oldest_ns = kForeverNs;
+  for (const auto& [id, write] : lines_) oldest_ns = std::min(oldest_ns, write->began_ns);
+  return oldest_ns;
+}
+
 // `visit` may end its write, and no other one of that line.
 void Writes::for_each(const std::function<void(Write&)>& visit) {
   std::vector<ObjectId> ids;
@@ -122,7 +135,9 @@ void Writes::begin(Write& write) {
   if (write.claim.inherits != 0) {
     if (const std::optional<LocalPut> own = parts_.puts.current(write.id());
         own && own->hidden == LocalPut::Hidden::kNo) {
-      inherit_from(write, own->version, own->attributes);
+      const bool is_manifest = parts_.is_file_scope(own->attributes->scope);
+      inherit_from(write, own->version,
+                   is_manifest ? without_scope(own->attributes) : own->attributes);
     }
   }
   if (parts_.cluster == nullptr) return follow(write, judge_alone(write));
@@ -133,7 +148,7 @@ void Writes::begin(Write& write) {
 void Writes::end(Write& write) {
   count(write, false);
   const ObjectId id = write.id();
-  const bool is_for_lifetimes = write.claim.is_delete() && write.claim.condition;
+  const bool is_for_lifetimes = write.is_for_lifetimes;
   const auto line = lines_.find(id);
   std::unique_ptr<Write>* place = &line.value();
   const bool was_first = place->get() == &write;
@@ -173,8 +188,8 @@ uint64_t Writes::unpublished_bytes(ScopeId scope) const {
     object = indexed->placement;
   }
   if (!object) return refuse_seal(parts_, filled);
-  const bool is_plain =
-      !object->attributes.is_replacing() && !directory::needs_copies(object->attributes);
+  const bool is_plain = !object->attributes.is_replacing() && !filled.terms.is_file() &&
+                        !directory::needs_copies(object->attributes);
   if (is_plain && parts_.cluster == nullptr) return (void)seal(filled.request, filled.ref);
 
   const bool is_replace = object->attributes.is_replacing();
@@ -185,6 +200,8 @@ uint64_t Writes::unpublished_bytes(ScopeId scope) const {
       .ref = filled.ref,
       .deadline_ns = filled.deadline_ns,
       .misses_fast = filled.terms.misses_fast()};
+  write.claim.is_file = filled.terms.is_file() && !object->attributes->name.empty();
+  write.claim.guard = filled.terms.guard();
   if (is_replace) {
     write.claim.condition = filled.terms.condition();
     write.claim.inherits = filled.terms.inherits();
@@ -216,17 +233,30 @@ void Writes::seal_in_turn(const Write& write) {
   parts_.admission.wake();  // the object can be evicted or spilled from now on
 }
 
-void Writes::remove(RequestId request, const ObjectId& id, const Access& access) {
+void Writes::remove(RequestId request, const ObjectId& id, const Access& access,
+                    const session::PutTerms& terms) {
   if (!parts_.permits(request, access, "delete", id)) return;
   parts_.counters.deletes++;
-  if (parts_.cluster == nullptr) return parts_.deleter->delete_alone(request, id);
-  enqueue({.claim = {.id = id, .kind = Claim::Kind::kDelete, .access = access},
-           .request = request,
-           .deadline_ns = parts_.now_ns + kWriteTimeoutNs});
+  const bool is_alone = parts_.cluster == nullptr;
+  if (is_alone && terms.flags == 0 && parts_.lifetimes->folders().is_empty())
+    return parts_.deleter->delete_alone(request, id);
+  Write write{.claim = {.id = id,
+                        .kind = Claim::Kind::kDelete,
+                        .access = access,
+                        .condition = terms.condition(),
+                        .is_file = terms.is_file(),
+                        .guard = terms.guard()},
+              .request = request,
+              .deadline_ns = parts_.now_ns + kWriteTimeoutNs};
+  // A staged put, which may wait for a disk, comes after the delete.
+  if (is_alone && judge_alone(write).kind == Verdict::Kind::kGranted)
+    return parts_.deleter->delete_alone(request, id);
+  enqueue(std::move(write));
 }
 
 void Writes::remove_put(const PutName& put) {
   enqueue({.claim = {.id = put.id, .kind = Claim::Kind::kDelete, .condition = put.version},
+           .is_for_lifetimes = true,
            .is_answered = true});
 }
 
@@ -318,10 +348,10 @@ void Writes::follow(Write& write, const Verdict& verdict) {
     return go_ahead(write, verdict.kind);
   }
   if (verdict.is_wait()) {
-    write.stage = Stage::kWaiting;
+    write.stage = parts_.cluster != nullptr ? Stage::kWaiting : Stage::kInLine;
     write.wait = verdict.kind;
     write.awaited = verdict.node;
-    if (write.misses_fast) check(write);
+    if (write.misses_fast && parts_.cluster != nullptr) check(write);
     return;
   }
   if (verdict.kind > kInherit) return refuse(write, verdict);
@@ -343,9 +373,10 @@ void Writes::go_ahead(Write& write, Verdict::Kind kind) {
   }
   if (const auto failure = find_objection(write)) return fail(write, *failure);
   if (write.claim.kind == Claim::Kind::kPut && kind == Verdict::Kind::kGranted) {
-    seal_in_turn(write);
+    parts_.cluster != nullptr ? seal_in_turn(write) : (void)seal(write.request, write.ref);
     return end(write);
   }
+  if (parts_.cluster == nullptr && write.claim.is_delete()) return delete_alone(write);
 
   take_version(write);
   const PutName put = write.put();
@@ -371,7 +402,8 @@ void Writes::hold_early(Write& write) {
   const RequestId request = write.request;
   Claimant* const claimant = std::exchange(write.claimant, nullptr);
   if (Write* const next = write.next.get()) {
-    const bool is_plain = next->claim.needs_free_name() && !next->claim.is_staged();
+    const bool is_plain =
+        next->claim.needs_free_name() && !next->claim.is_staged() && !next->claim.is_file;
     const bool takes_over = is_plain && covers(write, next->claim.attributes->scope);
     if (takes_over && !next->has_object()) next->claim.attributes = write.claim.attributes;
     if (!takes_over) decline(write);
@@ -412,13 +444,8 @@ std::optional<WriteFailure> Writes::find_objection(const Write& write) const {
 }
 
 Write::Verdict Writes::judge_alone(const Write& write) const {
-  using enum Verdict::Kind;
-  const std::optional<directory::ObjectShape> held = parts_.held_put(write.id());
-  const Version version = held ? held->version : 0;
-  if (write.claim.needs_free_name() && held) return {.kind = kExists};
-  if (write.claim.condition.value_or(version) != version && !parts_.is_withheld(write.id()))
-    return {.kind = kMismatch, .version = version};
-  return {.kind = write.claim.is_staged() ? kStage : kGranted};
+  const auto kind = write.claim.is_staged() ? Verdict::Kind::kStage : Verdict::Kind::kGranted;
+  return parts_.lifetimes->folders().judge(write.claim).value_or(Verdict{.kind = kind});
 }
 
 // With version 0 the name is free.
@@ -489,6 +516,13 @@ void Writes::publish_alone(Write& write) {
       });
 }
 
+void Writes::delete_alone(Write& write) {
+  const RequestId request = write.request;
+  const ObjectId id = write.id();
+  end(write);
+  parts_.deleter->delete_alone(request, id);
+}
+
 // REQUIRES: the leader has no claim of it any more.
 void Writes::begin_again(Write& write) {
   if (write.stage == Stage::kStaging) parts_.staged.take_back(write.put());
@@ -522,7 +556,7 @@ void Writes::on_stored(const PutName& put, const Result<void>& result, const std
   if (!result) return fail(*write, storage_failure(why));
   if (parts_.cluster != nullptr) return;
   if (const Verdict verdict = judge_alone(*write); verdict.kind != Verdict::Kind::kStage)
-    return refuse(*write, verdict);
+    return verdict.is_wait() ? begin_again(*write) : refuse(*write, verdict);
   if (const auto failure = find_objection(*write)) return fail(*write, *failure);
   // A start would prefer the record of a put that was made meanwhile.
   const std::optional<LocalPut> current = parts_.puts.current(put.id);
@@ -644,7 +678,7 @@ bool Writes::must_give_up(const Write& write) const {
     return directory.connected() || directory.trouble() || waited_ns >= kBriefNs;
   if (write.wait == Verdict::Kind::kAwaiting && write.awaited != directory::kNoNode) return true;
   return waited_ns >= kBriefNs && write.stage != Stage::kSent &&
-         write.wait != Verdict::Kind::kRevoking;
+         write.wait != Verdict::Kind::kRevoking && write.wait != Verdict::Kind::kStoring;
 }
 
 // ---- failures -----------------------------------------------------------------------------------

@@ -52,10 +52,11 @@ class Writes {
   // Ends every put and seal, now or later.
   void add(const FilledPut& filled) {
     // A node that is alone has every turn.
-    parts_.cluster == nullptr && !may_have_staged_ ? (void)seal(filled.request, filled.ref)
-                                                   : add_write(filled);
+    const bool is_free = parts_.cluster == nullptr && !may_have_staged_ && !filled.terms.is_file();
+    is_free ? (void)seal(filled.request, filled.ref) : add_write(filled);
   }
-  void remove(RequestId request, const ObjectId& id, const Access& access);
+  void remove(RequestId request, const ObjectId& id, const Access& access,
+              const session::PutTerms& terms = {});
   // Deletes the put everywhere, unless another one has its name, and then tells Lifetimes.
   // REQUIRES: this node is in a cluster.
   void remove_put(const PutName& put);
@@ -70,6 +71,11 @@ class Writes {
   void give_back(const ObjectId& id, const std::optional<RequestId>& create = std::nullopt);
   // A client's write of the name has not ended, so the name may be about to be taken or freed.
   [[nodiscard]] bool is_open(const ObjectId& id) const { return !lines_.empty() && has_open(id); }
+  // The same, but with a `scope` only for a put into that scope.
+  [[nodiscard]] bool is_open(const ObjectId& id, ScopeId scope) const;
+  [[nodiscard]] uint64_t oldest_began_ns() const;
+  // The reason for which the writes of a node that is alone wait may have ended.
+  void look_again() { look_by(0); }
   [[nodiscard]] bool is_deleting(const ObjectId& id) const {
     const Write* const write = first(id);
     return write != nullptr && write->claim.is_delete();
@@ -152,6 +158,7 @@ class Writes {
   void take_version(Write& write);
   [[nodiscard]] uint32_t choose_origin(const Write& write, const Placement& object) const;
   void publish_alone(Write& write);
+  void delete_alone(Write& write);
   void begin_again(Write& write);
 
   void look_by(uint64_t due_ns);

@@ -21,6 +21,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_IF_VERSION
         OBJ_PUT_NOT_DURABLE
         OBJ_PUT_KEEP_TTL
+        OBJ_PUT_FILE, OBJ_FILES
         OBJ_PLACE_NOWHERE
         OBJ_DRAIN_EVICT
         OBJ_CLUSTER, OBJ_LIST_WITH_MISSING, OBJ_LIST_PARTIAL
@@ -96,6 +97,8 @@ cdef extern from "obj/obj.h" nogil:
         uint64_t version
         uint32_t has_owner
         uint32_t owner
+        uint64_t part_bytes
+        uint32_t mode
 
     struct obj_cursor:
         uint32_t done
@@ -246,6 +249,30 @@ cdef extern from "obj/obj.h" nogil:
     int obj_stream_prefetch(obj_stream*, uint32_t)
     void obj_stream_close(obj_stream*)
     void obj_stream_abort(obj_stream*)
+
+    struct obj_file
+
+    struct obj_file_options:
+        uint64_t size_bytes
+        uint64_t part_bytes
+        int64_t grace_ms
+        int (*is_cancelled)(void*) noexcept nogil
+        void* context
+
+    const obj_file_options default_file_options "(struct obj_file_options)OBJ_FILE_OPTIONS_INIT"
+
+    int obj_file_stat(obj_client*, const char*, uint32_t, obj_item*)
+    int obj_file_read(obj_client*, const obj_item*, uint64_t, void*, uint64_t, int32_t,
+                      const obj_range_options*)
+    int obj_file_part(const obj_item*, uint64_t, obj_id*)
+    int obj_file_create(obj_client*, const obj_put_options*, const obj_file_options*, obj_file**)
+    int obj_file_write(obj_file*, const void*, uint64_t, int32_t)
+    uint64_t obj_file_size(const obj_file*)
+    int obj_file_set_replicas(obj_file*, uint32_t)
+    int obj_file_close(obj_file*, int32_t, uint64_t*)
+    void obj_file_abort(obj_file*)
+    int obj_rename(obj_client*, const char*, const char*, int32_t, const obj_put_options*)
+    int obj_delete_with(obj_client*, const obj_id*, size_t, const void*, int*)
 
     struct obj_put_entry:
         const obj_id* id

@@ -22,7 +22,7 @@ cdef tuple entry_fields(const obj_item* item):
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
             not is_prefix, entry.replicas,
             (entry.flags & OBJ_PUT_DURABLE) != 0, item.version,
-            is_prefix, item.owner if item.has_owner != 0 else None)
+            is_prefix, item.owner if item.has_owner != 0 else None, item.mode)
 
 
 def describe(Client client not None, key, bint cluster):
@@ -52,8 +52,11 @@ cdef class Pages:
     cdef bytes prefix  # None: all objects
     cdef bytes delimiter  # None: none
     cdef obj_cursor cursor
+    cdef uint32_t flags
 
-    def __cinit__(self, Client client not None, prefix, after, delimiter=None):
+    def __cinit__(self, Client client not None, prefix, after, delimiter=None,
+                  bint of_files=False, bint partial=True):
+        self.flags = (OBJ_FILES if of_files else 0) | (OBJ_LIST_PARTIAL if partial else 0)
         cdef bytes first = b"" if after is None else to_c_text(after, "a name")
         if len(first) > OBJ_NAME_BYTES_MAX:
             raise ValueError(f"after has {len(first)} bytes, more than any name")
@@ -86,7 +89,7 @@ cdef class Pages:
             delimiter = self.delimiter
         cdef Session session = self.client.session()
         with nogil:
-            status = obj_list_items(session.client, prefix, delimiter, flags | OBJ_LIST_PARTIAL,
+            status = obj_list_items(session.client, prefix, delimiter, flags | self.flags,
                                     &self.cursor, items, capacity, &count)
         if status != OBJ_OK:
             raise failure(status, None)
@@ -99,7 +102,7 @@ cdef class Pages:
         cdef int status
         cdef Session session = self.client.session()
         with nogil:
-            status = obj_delete_prefix(session.client, prefix, OBJ_ALL_NAMES | OBJ_LIST_PARTIAL,
+            status = obj_delete_prefix(session.client, prefix, OBJ_ALL_NAMES | self.flags,
                                        &self.cursor, &deleted)
         if status != OBJ_OK:
             raise failure(status, None)

@@ -6,5 +6,5 @@ python_core_source = custom_target('python_core',
                  'client.pxi', 'copies.pxi', 'libobj.pxd', 'memory.pxi', 'pieces.pxi', 'pin.pxi',
                  'registered.pxi', 'remains.pxi', 'reports.pxi', 'newer.pxi', 'streams.pxi',
                  'listing.pxi', 'put_options.pxi', 'reservation.pxi', 'scopes.pxi', 'session.pxi',
-                 'sharing.pxi'],
+                 'sharing.pxi', 'files.pxi'],
   command: [cython, '--module-name', 'objd._core', '@INPUT@', '-o', '@OUTPUT@'])

@@ -36,8 +36,11 @@ cdef class PutOptions:
     cdef bytes scope
 
     def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
-                  durable=None, bint replace=False, bint miss_fast=False, if_version=None):
+                  durable=None, bint replace=False, bint miss_fast=False, if_version=None,
+                  bint is_file=False):
         self.value = default_put_options
+        if is_file:
+            self.value.flags |= OBJ_PUT_FILE
         if keep and cache:
             raise ValueError("keep and cache exclude each other: drop one")
         if exclusive and (replace or if_version is not None):

@@ -19,6 +19,7 @@ cdef class Remains:
 
     cdef obj_client* client
     cdef obj_stream* stream
+    cdef obj_file* file
     cdef obj_buffer buffer
     cdef void* data
     cdef size_t size
@@ -31,6 +32,10 @@ cdef class Remains:
     def close_stream(self):
         with nogil:
             obj_stream_close(self.stream)
+
+    def abort_file(self):
+        with nogil:
+            obj_file_abort(self.file)
 
     def abort(self):
         with nogil:

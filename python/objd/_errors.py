@@ -47,7 +47,7 @@ class StoreFullError(Error, MemoryError):
 
 
 class TooLargeError(StoreFullError):
-    """The object can never fit into this node's memory."""
+    """The object can never fit into this node's memory, or is a file in parts."""
 
 
 class ExistsError(Error, FileExistsError):
@@ -103,6 +103,18 @@ class RangeError(Error, IndexError):
     object_size = 0
 
 
+class IsFolderError(Error, IsADirectoryError):
+    """The name of a file is that of a folder."""
+
+
+class NotFolderError(Error, NotADirectoryError):
+    """A folder in the path of a file is a file."""
+
+
+class BusyError(UnavailableError):
+    """A folder is being put or removed, or a silent node has files of it."""
+
+
 class SystemCallError(Error, OSError):
     """A system call failed."""
 
@@ -128,6 +140,9 @@ _BY_STATUS: dict[int, type[Error]] = {
     -16: DamagedError,
     LOST: LostError,
     -18: RangeError,
+    -20: IsFolderError,
+    -21: NotFolderError,
+    -22: BusyError,
 }
 
 

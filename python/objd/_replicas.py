@@ -40,7 +40,8 @@ class Replicas:
             self.count = _default_count(store)
         return self.count == 1
 
-    def put(self, store: Store, call: Callable[[int, float], None], timeout: float | None) -> None:
+    def put(self, store: Store, call: Callable[[int, float], object],
+            timeout: float | None) -> None:
         """Calls a put with the count and a timeout. It does not wait for a node that has died."""
         deadline, seconds = Deadline(timeout), _ATTEMPT_SECONDS
         while self._may_fall() and seconds < deadline.left():

@@ -57,16 +57,6 @@ def has_silent_nodes(client: Client) -> bool:
         each["status"] != "alive" for each in _report(client, _NODES)["nodes"])
 
 
-def unwatched_losses(client: Client) -> str:
-    """Describes the gaps that a failed directory has left. It is empty if there can be none."""
-    report = _report(client, _NODE)
-    if not (cluster := report.get("cluster")):
-        return str(report.get("gap_since", ""))
-    if not cluster.get("has_leader", True):
-        return "no leader"
-    return json.dumps([cluster["gap_count"], cluster["gaps"]]) if cluster.get("gaps") else ""
-
-
 def warn_of_few_nodes(client: Client, name: str, replicas: int) -> None:
     """A replicated put waits for further nodes in silence, for as long as its timeout."""
     with contextlib.suppress(Error):

@@ -1,27 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 """The protocol objd:// for fsspec, and so for pandas, Arrow and xarray."""
+import contextlib
 import datetime
+import dis
 import errno
 import functools
 import io
 import logging
 import os
 import re
+import stat
 import sys
 from collections.abc import Callable, Iterator
+from types import FrameType
 from typing import Any
 
 import fsspec
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
 from objd import _naming
-from objd._files import PART_BYTES, Files, Upload, Version, os_error, stale
-from objd._orphans import INTENTS
+from objd._files import PART_BYTES, Files, Upload, os_error, stale
 from objd._reads import _allocations
+from objd._reads._listing import Entry
 
 __all__ = ["FileSystem"]
 
 _READ_AHEAD_BYTES = 256 << 10
+_INTENTS = ".objd-intents/"  # notes that release 0.5 may have left
+_WITH_EXCEPT_START = dis.opmap["WITH_EXCEPT_START"]
 _OPTIONS = ("store", "socket", "replicas", "durable", "timeout", "part_size", "grace", "partial")
 # A file cannot have these options of put().
 _OPTIONS_OF_PUTS = frozenset(("cache", "exclusive", "if_version", "keep", "scope", "ttl"))
@@ -38,10 +44,12 @@ _OPTIONS_OF_FSSPEC = (
 _log = logging.getLogger("objd")
 
 
-def _file_info(file: Version) -> dict[str, Any]:
-    info = {"name": file.name, "type": "file", "size": file.size, "version": file.number,
-            "mtime": file.number / 1e9}
-    return info | {"lost": True} if file.is_lost else info
+def _file_info(name: str, file: Entry) -> dict[str, Any]:
+    info = {"name": name, "type": "file", "size": file.size, "version": file.version,
+            "mtime": file.version / 1e9}
+    if file.mode:
+        info |= {"mode": file.mode, "islink": stat.S_ISLNK(file.mode)}
+    return info | {"lost": True} if file.state == "lost" else info
 
 
 def _directory_info(name: str) -> dict[str, Any]:
@@ -78,12 +86,12 @@ def _with_own_options(method: Callable[..., Any]) -> Callable[..., Any]:
 class FileSystem(AbstractFileSystem):
     """The named objects of a cluster as files. `store`, or `socket`, names the daemon.
 
-    `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
-    parts, which are freed `grace` seconds after a writer has died. With `partial`, a listing has
-    the files that are there, and neither waits nor fails for others.
+    `replicas`, `durable` and `timeout` are as for put(). A large file is stored in parts, which are
+    freed `grace` seconds after a writer has died. With `partial`, a listing has the files that are
+    there, and neither waits nor fails for others.
 
-    Without `replicas` a file has one, but a checkpoint has two in a cluster. That is a file whose
-    name ends in .ckpt, .distcp or .metadata.
+    Without `replicas` a new file has one, but a checkpoint has two in a cluster. That is a file
+    whose name ends in .ckpt, .distcp or .metadata.
 
     A lost file exists until it is written or removed. Its info has "lost", and a read of it raises
     LostError.
@@ -96,9 +104,9 @@ class FileSystem(AbstractFileSystem):
     blocksize = PART_BYTES
 
     def __init__(self, store: _naming.StoreLike = None, *, socket: _naming.StoreLike = None,
-                 replicas: int | None = None, durable: bool = False, timeout: float | None = 60.0,
-                 part_size: int = PART_BYTES, grace: float = 30.0, partial: bool = False,
-                 **options: Any) -> None:
+                 replicas: int | None = None, durable: bool | None = None,
+                 timeout: float | None = 60.0, part_size: int | None = None, grace: float = 30.0,
+                 partial: bool = False, **options: Any) -> None:
         if unknown := sorted(options.keys() - _OPTIONS_OF_FSSPEC):
             raise TypeError(f"objd:// has no option {unknown[0]!r}: it takes {', '.join(_OPTIONS)}")
         super().__init__(**options)
@@ -113,11 +121,11 @@ class FileSystem(AbstractFileSystem):
 
     def info(self, path: str, **_: Any) -> dict[str, Any]:
         path = self._name(path)
-        if (file := self._files.find(path)) is not None:
-            return _file_info(file)
-        if not path or self._files.is_directory(path):
-            return _directory_info(path)
-        raise os_error(errno.ENOENT, path)
+        found = self._files.find(path)
+        if path and found is None:
+            raise os_error(errno.ENOENT, path)
+        is_file = found is not None and not found.entry.is_prefix
+        return _file_info(path, found.entry) if found and is_file else _directory_info(path)
 
     def modified(self, path: str) -> datetime.datetime:
         """A version is the time of its put, by the fastest clock of the cluster."""
@@ -141,7 +149,7 @@ class FileSystem(AbstractFileSystem):
              detail: bool = False, _beginning: str | None = None, **options: Any) -> Any:
         """Lists a whole tree at once, since each listing asks the directory."""
         path = self._name(path)
-        if (maxdepth is not None and _beginning is None) or self._files.find(path) is not None:
+        if (maxdepth is not None and _beginning is None) or self._is_file(path):
             return super().find(path, maxdepth, withdirs, detail, **options)
         prefix = path and path + "/"
         listed = self._list(prefix + (_beginning or ""), "/" if maxdepth == 1 else None)
@@ -174,7 +182,9 @@ class FileSystem(AbstractFileSystem):
         return self._type(path) is not None
 
     def isdir(self, path: str) -> bool:
-        return self._type(path) == "directory"
+        """Writers ask this of their target, so a gap or an unfinished put does not matter."""
+        path = self._name(path)
+        return not path or ((found := self._files.peek(path)) is not None and found.entry.is_prefix)
 
     def isfile(self, path: str) -> bool:
         return self._type(path) == "file"
@@ -190,16 +200,13 @@ class FileSystem(AbstractFileSystem):
     def makedirs(self, path: str, exist_ok: bool = False) -> None:
         """An empty object whose name ends in a slash keeps a directory that has no files."""
         path = self._name(path)
-        if self._files.find(path) is not None or (not exist_ok and self.exists(path)):
+        if self._is_file(path) or (not exist_ok and self.isdir(path)):
             raise os_error(errno.EEXIST, path)
-        if path and self._files.find(path + "/") is None:
-            self._check_parents(path)
-            # The parents stay when they are emptied.
-            marks = [path[:slash.end()] for slash in re.finditer("/", path)]
-            for mark, is_taken in zip(marks, self._files.are_taken(marks)):
-                if not is_taken:
-                    self._files.write(mark, b"")
-            self._files.write(path + "/", b"")
+        # The parents stay when they are emptied.
+        markers = [(path + "/")[:slash.end()] for slash in re.finditer("/", path and path + "/")]
+        for marker, found in zip(markers, self._files.store.lookup(markers, self._files.timeout)):
+            if found.place in ("nowhere", "lost"):
+                self._files.write(marker, b"")
 
     def rmdir(self, path: str) -> None:
         path = self._name(path)
@@ -208,8 +215,11 @@ class FileSystem(AbstractFileSystem):
         self._files.remove(path + "/")
 
     def rm_file(self, path: str) -> None:
-        if not self._files.remove(self._name(path)):
-            self.rmdir(path)
+        if self._files.remove(name := self._name(path)):
+            return
+        if not self.isdir(path):
+            raise os_error(errno.ENOENT, name)
+        self.rmdir(path)
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         if not recursive or maxdepth is not None:
@@ -222,13 +232,18 @@ class FileSystem(AbstractFileSystem):
         paths = self.expand_path(path)
         if "" in paths:
             raise ValueError("the root has every named object of the cluster: name a directory")
-        if not sum(self._files.remove(each) + self._files.remove_all(each + "/") for each in paths):
+        found = [(each, self._files.peek(each)) for each in paths]
+        if not any(file for _, file in found):
             raise os_error(errno.ENOENT, paths[0])
+        for each, file in found:
+            if file is not None and not file.entry.is_prefix:
+                self._files.remove(each)
+            self._files.remove_all(each + "/")
 
     def cat_file(self, path: str, start: int | None = None, end: int | None = None,
                  **_: Any) -> bytes:
         path = self._name(path)
-        data = self._files.read_small(path, start, end)
+        data = self._files.read_quickly(path, start, end)
         return self._files.read_newest(path, start, end) if data is None else data
 
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **_: Any) -> None:
@@ -237,8 +252,28 @@ class FileSystem(AbstractFileSystem):
             with self.open(path, "xb" if mode == "create" else "wb") as file:
                 file.write(value)
         else:
-            self._check_target(path)
             self._files.write(path, value, 0 if mode == "create" else None)
+
+    def put_file(self, lpath: Any, rpath: str, *arguments: Any, **options: Any) -> None:
+        """The size is known, so the file can be one object. It fails if the source changes."""
+        size = os.path.getsize(lpath) if os.path.isfile(lpath) else 0
+        if self._intrans or arguments or not size:
+            super().put_file(lpath, rpath, *arguments, **options)
+            return
+        callback = fsspec.Callback.as_callback(options.get("callback"))
+
+        def chunks() -> Iterator[bytes]:
+            with open(lpath, "rb") as file:
+                before = os.fstat(file.fileno()).st_mtime_ns, size
+                while chunk := file.read(min(PART_BYTES, size - file.tell())):
+                    yield chunk
+                    callback.absolute_update(file.tell())
+                if ((now := os.fstat(file.fileno())).st_mtime_ns, now.st_size) != before:
+                    raise OSError(errno.ESTALE, "the file has changed during its put", lpath)
+
+        callback.set_size(size)
+        self.makedirs(self._parent(path := self._name(rpath)), exist_ok=True)
+        self._files.write_from(path, size, chunks, 0 if options.get("mode") == "create" else None)
 
     def cp_file(self, path1: str, path2: str, is_move: bool = False, **_: Any) -> None:
         source, target = self._name(path1), self._name(path2)
@@ -251,17 +286,23 @@ class FileSystem(AbstractFileSystem):
             if is_move:
                 self._files.remove(source + "/")
             return
-        self._check_target(target)
         if is_move:
             self._files.move(source, target)
         else:
-            self._files.copy(self._files.need(source), target)
+            file = self._files.need(source)
+            self._files.write_from(target, file.entry.size, lambda: self._files.chunks(file))
 
     def mv(self, path1: Any, path2: Any, recursive: bool = True, maxdepth: int | None = None,
            **_: Any) -> None:
         """Renames each file. The parts of a large one stay where they are."""
         if self._strip_protocol(path1) == self._strip_protocol(path2):
             return
+        if isinstance(path1, str) and isinstance(path2, str) and not path2.endswith("/"):
+            # The leader refuses a folder as the target, which saves the questions that follow.
+            with contextlib.suppress(FileNotFoundError, IsADirectoryError):
+                if not fsspec.core.has_magic(path1) and self._name(path1) and self._name(path2):
+                    self._files.move(self._name(path1), self._name(path2))
+                    return
         if not recursive and isinstance(path1, str) and self.isdir(path1):
             raise os_error(errno.EISDIR, path1)
         self.copy(path1, path2, recursive, maxdepth, on_error="raise", is_move=True)
@@ -280,7 +321,6 @@ class FileSystem(AbstractFileSystem):
         path = self._name(path)
         if mode == "rb":
             return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
-        self._check_target(path)
         return _Writer(self, path, mode, autocommit)
 
     def _with_options(self, options: dict[str, Any]) -> "FileSystem":
@@ -292,18 +332,8 @@ class FileSystem(AbstractFileSystem):
             other._intrans, other._transaction = True, self.transaction
         return other
 
-    def _check_target(self, path: str) -> None:
-        """Keeps a new file from giving one name to a file and to a directory."""
-        if path and not self._files.are_taken([path])[0]:
-            if self._files.folders.survey(path + "/", limit=1)[0]:
-                raise os_error(errno.EISDIR, path)
-            self._check_parents(path)
-
-    def _check_parents(self, path: str) -> None:
-        parents = [path[:end] for end in range(1, len(path)) if path[end] == "/"]
-        for parent, is_taken in zip(parents, self._files.are_taken(parents)):
-            if is_taken and self._files.find(parent) is not None:
-                raise os_error(errno.ENOTDIR, parent)
+    def _is_file(self, path: str) -> bool:
+        return (found := self._files.peek(path)) is not None and not found.entry.is_prefix
 
     def _name(self, path: Any) -> Any:
         stripped = self._strip_protocol(path)
@@ -317,10 +347,10 @@ class FileSystem(AbstractFileSystem):
 
     def _list(self, prefix: str, delimiter: str | None) -> dict[str, dict[str, Any]]:
         """Returns the files and the directories that the listing itself has, by name."""
-        entries = [each for each in self._files.folders.entries(prefix, delimiter)
-                   if not str(each.name).startswith(INTENTS)]
-        found = {file.name: _file_info(file) for file in self._files.find_listed(
-            [each for each in entries if not str(each.name).endswith("/")])}
+        entries = [each for each in self._files.entries(prefix, delimiter)
+                   if not str(each.name).startswith(_INTENTS)]
+        found = {str(each.name): _file_info(str(each.name), each) for each in entries
+                 if not str(each.name).endswith("/")}
         for name in (str(each.name) for each in entries if str(each.name).endswith("/")):
             if delimiter and name == prefix + "/":  # names that were stored with a run of slashes
                 found |= self._list(name, delimiter)
@@ -348,11 +378,12 @@ class _Reader(AbstractBufferedFile):
                  **options: Any) -> None:
         self._files = system._files
         self._file = self._files.need(path)
-        if version not in (None, self._file.number):
+        entry = self._file.entry
+        if version not in (None, entry.version):
             raise stale(path)
-        self.details = _file_info(self._file)
-        options["size"] = self._file.size
-        super().__init__(system, path, "rb", block_size, version=self._file.number, **options)
+        self.details = _file_info(path, entry)
+        options["size"] = entry.size
+        super().__init__(system, path, "rb", block_size, version=entry.version, **options)
 
     def read(self, length: int | None = -1) -> bytes:
         end = self.size if length is None or length < 0 else min(self.loc + length, self.size)
@@ -376,11 +407,20 @@ class _Reader(AbstractBufferedFile):
 
 
 def _exceptions() -> Iterator[BaseException]:
-    """Yields the exceptions that this thread is handling, the newest first."""
+    """Yields the failures that this thread is handling, the newest first."""
     error = sys.exc_info()[1]
     while error is not None:
-        yield error
+        if not isinstance(error, SystemExit) or error.code not in (None, 0):
+            yield error
         error = error.__context__
+
+
+def _is_leaving_a_with_block() -> bool:
+    """Whether a `with` statement of this thread is passing an exception to its __exit__()."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code.co_code[frame.f_lasti] != _WITH_EXCEPT_START:
+        frame = frame.f_back
+    return frame is not None
 
 
 class _Writer(AbstractBufferedFile):
@@ -388,7 +428,8 @@ class _Writer(AbstractBufferedFile):
 
     It is discarded if it is dropped instead, or closed during an exception that arose after the
     open. Wrappers for text and compression close their file in the same way after an error as after
-    success, so that exception is the only sign of a failure.
+    success, so that exception is the only sign of a failure. Such a close raises, unless the
+    exception is already on its way out of a `with` block.
     """
 
     closed: bool
@@ -398,16 +439,18 @@ class _Writer(AbstractBufferedFile):
         self._earlier = list(_exceptions())
         self._is_dropped = False
         files = system._files
-        old = files.find(path) if mode in ("ab", "xb") else None
-        if old is not None and mode == "xb":
-            raise os_error(errno.EEXIST, path)
-        version = None if mode == "wb" else 0 if old is None else old.number
+        old = files.find(path) if mode == "ab" else files.peek(path) if mode == "xb" else None
+        if old is not None and (mode == "xb" or old.entry.is_prefix):
+            raise os_error(errno.EISDIR if old.entry.is_prefix else errno.EEXIST, path)
+        if old is not None and old.entry.state == "lost":
+            old = files.need(path)
+        version = None if mode == "wb" else 0 if old is None else old.entry.version
         self._upload = Upload(files, path, version)
         self._pid = os.getpid()
         super().__init__(system, path, mode, autocommit=autocommit)
         if old is not None:
-            self._attempt(Upload.copy, old)
-            self.loc = old.size
+            self._attempt(lambda upload, file: sum(map(upload.write, files.chunks(file))), old)
+            self.loc = old.entry.size
 
     def write(self, data: Any) -> int:
         size: int = self._attempt(Upload.write, memoryview(data))
@@ -421,27 +464,29 @@ class _Writer(AbstractBufferedFile):
         if self.closed:
             return
         error = next(_exceptions(), None)
+        earlier, self._earlier, self.closed = self._earlier, [], True
         if self._is_dropped:
             self._give_up("it was never closed")
-        elif error is not None and all(error is not each for each in self._earlier):
-            self._give_up(f"it was closed during a {type(error).__name__}")
-        self._earlier, self.closed = [], True
-        if self.autocommit:
+        elif error is not None and all(error is not each for each in earlier):
+            why = f"it was closed during a {type(error).__name__}"
+            if self._give_up(why) and not _is_leaving_a_with_block():
+                raise OSError(errno.ECANCELED, f"the file was not written, because {why}: close it "
+                              "behind the `except` or `finally` block", self.path)
+        elif self.autocommit:
             self.commit()
 
     def commit(self) -> None:
         upload, self._upload, self.closed = self._upload, None, True
         if upload is not None and self._pid == os.getpid():
-            with upload:
-                pass
+            upload.commit()
 
     def discard(self) -> None:
         upload, self._upload, self.closed = self._upload, None, True
         if upload is not None and self._pid == os.getpid():
             upload.discard()
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is not None:
+    def __exit__(self, kind: object, error: BaseException | None, *_: object) -> None:
+        if error is not None and error is next(_exceptions(), None):
             self.discard()
         self.close()
 
@@ -454,10 +499,12 @@ class _Writer(AbstractBufferedFile):
         """A text wrapper of the module io calls this before the close of its finalizer."""
         self._is_dropped = True
 
-    def _give_up(self, why: str) -> None:
-        if self._upload is not None and self._pid == os.getpid():
+    def _give_up(self, why: str) -> bool:
+        """Returns False if there was nothing to discard."""
+        if is_open := self._upload is not None and self._pid == os.getpid():
             _log.warning("%r was not written, because %s", f"objd://{self.path}", why)
         self.discard()
+        return is_open
 
     def _attempt(self, step: Callable[[Upload, Any], Any], argument: object) -> Any:
         if self.closed or self._upload is None:

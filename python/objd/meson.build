@@ -31,9 +31,9 @@ python_package = [package_python.extension_module('_core', python_core_source,
   kwargs: abi)]
 
 foreach name : ['__init__.py', '_async_store.py', '_base_store.py', '_core.pyi', '_daemon.py',
-                '_draft.py', '_errors.py', '_files.py', '_folders.py', '_fork.py', '_garbage.py',
+                '_draft.py', '_errors.py', '_files.py', '_fork.py', '_garbage.py',
                 '_keeper.py', '_losses.py',
-                '_moved.py', '_naming.py', '_orphans.py', '_rebuild.py', '_ref.py',
+                '_moved.py', '_naming.py', '_rebuild.py', '_ref.py',
                 '_replicas.py',
                 '_reports.py', '_scope.py', '_store.py', '_streams.py', '_tcp_warning.py',
                 '_tensors.py', '_threads.py', 'fsspec.py', 'py.typed', 'ray.py', 'zarr.py']

@@ -32,6 +32,7 @@ class ClusterCalls : public testing::Test {
       Completion completion{};
       completion.tag = request.tag;
       completion.outcome = outcome;
+      if (request.op == RequestOp::kStat) completion.state = OBJ_STATE_SEALED;
       return std::optional(completion);
     };
     ASSERT_EQ(obj_open(daemon_.path().c_str(), nullptr, &client_), OBJ_OK) << obj_last_error();
@@ -98,9 +99,10 @@ TEST_F(ClusterCalls, a_refused_prefetch_is_reported) {
 TEST_F(ClusterCalls, a_push_names_the_node) {
   open();
   ASSERT_EQ(obj_push(client_, &ids_[0], 77), OBJ_OK) << obj_last_error();
-  ASSERT_EQ(requests().size(), 1u);
-  EXPECT_EQ(requests()[0].op, RequestOp::kPush);
-  EXPECT_EQ(requests()[0].push.node, 77u);
+  ASSERT_EQ(requests().size(), 2u);
+  EXPECT_EQ(requests()[0].op, RequestOp::kStat) << "it may be a file in parts";
+  EXPECT_EQ(requests()[1].op, RequestOp::kPush);
+  EXPECT_EQ(requests()[1].push.node, 77u);
 }
 
 TEST_F(ClusterCalls, a_push_to_no_node_is_refused_here) {

@@ -13,6 +13,7 @@ import time
 import unittest
 
 from support import OBJD, OBJDIR, ClusterCase, free_address, new_folder, wait_until
+from support.trees import read
 
 RELEASE = pathlib.Path(__file__).parent / "release_0_5"
 
@@ -107,19 +108,19 @@ class SpillDirectories(StateCase):
         node.stop()
         return node, disks
 
-    def test_a_new_disk_counts_as_a_crash(self):
+    def test_a_new_disk_leaves_a_gap(self):
         for settings in {}, {**self.cluster.common, "directory_listen": free_address()}:
             with self.subTest(settings=settings):
                 node, disks = self.with_folder_on_two_disks(**settings)
-                emptier = min(disks, key=lambda disk: len(list(disk.glob("*.seg"))))
-                shutil.rmtree(emptier)
-                emptier.mkdir()
-                node.start().wait_for_log(f"spill_directory_missing directory={emptier}")
+                fuller = max(disks, key=lambda disk: len(list(disk.glob("*.seg"))))
+                shutil.rmtree(fuller)
+                fuller.mkdir()
+                node.start().wait_for_log(f"spill_directory_missing directory={fuller}")
                 self.assertIsNone(self.get_folder(node))
                 node.stop()
                 self.assertEqual(node.start().log().count("spill_directory_missing"), 1)
 
-    def test_a_lost_journal_counts_as_a_crash(self):
+    def test_a_lost_journal_leaves_a_gap(self):
         node, _ = self.with_folder_on_two_disks()
         shutil.rmtree(node.folder / "state")
         node.start().wait_for_log("journal_missing .*set state_directory")
@@ -216,6 +217,60 @@ class Release05(StateCase):
         for node in reversed(nodes):
             node.stop()
         self.check([node.start() for node in nodes])
+
+    def start_with_files(self, *names):
+        top = new_folder(self)
+        subprocess.run(["tar", "-xf", RELEASE / "files.tar.xz", "-C", top], check=True)
+        places = [dict(socket=top / name / "objd.sock", spill_directory=top / name / "a")
+                  for name in names]
+        if len(names) == 1:
+            return [self.cluster.prepare(**places[0]).start()]
+        self.cluster.reserve_directories()
+        return [self.cluster.add(node_id=name, **place) for name, place in zip(names, places)]
+
+    def test_a_cluster_finds_its_files_marks_and_gaps(self):
+        nodes = self.start_with_files("1", "2")
+        for node in nodes:
+            self.check_files(node)
+        for node in reversed(nodes):
+            node.stop()
+        self.check_gap([node.start() for node in nodes][1])
+        self.check_removals(nodes[0])
+
+    def test_a_node_that_is_alone_finds_its_files_and_marks(self):
+        [node] = self.start_with_files("alone")
+        self.check_files(node)
+        node.stop()
+        self.check_removals(node.start())
+
+    def test_a_node_that_is_alone_finds_its_gap(self):
+        [node] = self.start_with_files("crashed")
+        node.stop()
+        self.check_gap(node.start())
+
+    def check_files(self, node):
+        node.run("get", "name:whole/", whole := new_folder(self) / "whole")
+        self.assertEqual(read(whole), {"plain": b"plain", "script": b"script", "empty": None})
+        self.assertEqual([os.access(whole / name, os.X_OK) for name in ("plain", "script")],
+                         [False, True])
+        node.run("get", "name:parts/", parts := new_folder(self) / "parts")
+        self.assertEqual(read(parts), {"plain": b"plain" * 100, "renamed": b"old" * 100,
+                                       "leaving": b"leaving" * 100, "arrived": b"leaving" * 100})
+        self.assertIn("has not finished",
+                      node.call("--timeout", "300", "get", "name:unfinished/", parts).stderr)
+
+    def check_gap(self, node):
+        copy = new_folder(self) / "copy"
+        self.assertIn("may have lost files", node.call("get", "name:crashed/", copy).stderr)
+        node.run("forget", "--gaps")
+        node.run("get", "name:crashed/", copy)
+        self.assertEqual(read(copy), {"stored": b"stored"})
+
+    def check_removals(self, node):
+        node.run("rm", "name:parts/leaving")
+        self.assertEqual(node.run("get", "name:parts/arrived", "-"), b"leaving" * 100)
+        node.run("rm", "--prefix", "", "--force")
+        wait_until(lambda: not node.report("scopes")["scopes"] and not node.run("ls", "--quiet"))
 
     def check(self, nodes):
         for node in nodes:

@@ -20,6 +20,7 @@
 #include "node/base/daemon_pins.hh"
 #include "node/base/operation.hh"
 #include "node/ranges/range_service.hh"
+#include "node/scope/lifetimes.hh"
 #include "node/storage/storage.hh"
 #include "node/wiring/dispatcher.hh"
 #include "node/wiring/request_pump.hh"
@@ -97,6 +98,7 @@ class Play {
         parts_(store_, admission_, sessions_, arena_, timers_, workers_),
         service_(parts_, sessions_) {
     parts_.ranges = &ranges_;
+    parts_.lifetimes = &lifetimes_;
     sessions_.spills = &parts_.spill_pins;
     if (input_.below(2) == 1) start_cluster();
     if (input_.below(2) == 1) start_storage();
@@ -264,6 +266,7 @@ class Play {
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;
   std::optional<IdleCluster> cluster_;
+  Lifetimes lifetimes_{parts_};
   std::set<ObjectId> named_;  // by the requests so far
   uint64_t now_ns_ = 1'000'000'000;
   SessionId ids_[kSessions] = {};

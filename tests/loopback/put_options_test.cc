@@ -133,7 +133,7 @@ TEST_F(PutOptions, bad_options_are_refused_with_their_cause) {
          bad.replicas = 2;
        }},
       {"durable implies keep", [](auto& bad) { bad.flags = OBJ_PUT_DURABLE | OBJ_PUT_CACHE; }},
-      {"unknown flags 0x400", [](auto& bad) { bad.flags = OBJ_PUT_KEEP | 0x400; }},
+      {"unknown flags 0x800", [](auto& bad) { bad.flags = OBJ_PUT_KEEP | 0x800; }},
       {"257 replicas", [](auto& bad) { bad.replicas = 257; }},
       {"100 years", [](auto& bad) { bad.ttl_ms = UINT64_MAX; }},
       {"has 0 bytes", [](auto& bad) { bad.name = ""; }},

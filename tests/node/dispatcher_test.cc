@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "directory/location.hh"
+#include "node/scope/lifetimes.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/fake_workers.hh"
@@ -82,7 +83,9 @@ class DispatcherTest : public ::testing::Test {
         store_(table_, arena_bytes, sessions_),
         admission_(store_),
         parts_(store_, admission_, sessions_, arena_, timers_, workers_),
-        service_(parts_, sessions_) {}
+        service_(parts_, sessions_) {
+    parts_.lifetimes = &lifetimes_;
+  }
 
   void step() {
     service_.set_time(now_ns_);
@@ -172,6 +175,7 @@ class DispatcherTest : public ::testing::Test {
   FakeWorkers workers_;
   NodeParts parts_;
   Dispatcher service_;
+  Lifetimes lifetimes_{parts_};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;

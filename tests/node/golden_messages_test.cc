@@ -75,16 +75,25 @@ directory::PutSource sample_source() {
 
 TEST(GoldenMessages, writes_to_the_leader) {
   namespace writes = directory::writes;
-  const writes::Claim claim{
-      kId, writes::Claim::Kind::kReplace, 1, 2, wire::sample_attributes(2), kLimitedUser, 3, 4, 5};
+  const writes::Claim claim{kId,
+                            writes::Claim::Kind::kReplace,
+                            1,
+                            2,
+                            wire::sample_attributes(2),
+                            kLimitedUser,
+                            3,
+                            4,
+                            5,
+                            true,
+                            6};
   Goldens<writes::ToLeader> all;
-  all.expect(
-      writes::Claims{{claim}},
-      "00520001004e00a1a200000000000000000000000000000301000000000000000200000016000000010002000000"
-      "0000000000000000000000006e6e0500e903000001010300000000000000040500000000000000");
+  all.expect(writes::Claims{{claim}},
+             "005b0001005700a1a2000000000000000000000000000003010000000000000002000000160000000100"
+             "020000000000000000000000000000006e6e0500e9030000010103000000000000000405000000000000"
+             "00010600000000000000");
   all.expect(writes::Resume{{.id = kId}, 6, true},
-             "013b003000a1a200000000000000000000000000000000000000000000000000000000000500ffffffff0"
-             "000000000000000000000060000000000000001");
+             "0144003900a1a200000000000000000000000000000000000000000000000000000000000500ffffffff"
+             "0000000000000000000000000000000000000000060000000000000001");
   all.expect(writes::Begin{kId, sample_source()},
              "024d00a1a200000000000000000000000000003b000100000000000000020000000300000005000000000"
              "000000000060000000700000000000000080000000000000009000000000000000a00000001");
@@ -104,11 +113,11 @@ TEST(GoldenMessages, writes_from_the_leader) {
   Goldens<writes::ToNode> all;
   all.expect(
       writes::Verdict{kId, writes::Verdict::Kind::kInherit, 2, 3, 4, 5, wire::sample_attributes(2)},
-      "004100a1a20000000000000000000000000000080200000003000000000000000400000005000000000000001600"
-      "00000100020000000000000000000000000000006e6e");
+      "004100a1a200000000000000000000000000000902000000030000000000000004000000050000000000"
+      "0000160000000100020000000000000000000000000000006e6e");
   all.expect(writes::Answers{{{kId, writes::Verdict::Kind::kNotStored}}},
-             "012f0001002b00a1a200000000000000000000000000000e000000000000000000000000ffffffff00000"
-             "000000000000000");
+             "012f0001002b00a1a200000000000000000000000000000f000000000000000000000000ffffffff0000"
+             "0000000000000000");
   all.expect(
       writes::Stage{kId, sample_source(), 4},
       "025500a1a200000000000000000000000000003b0001000000000000000200000003000000050000000000000000"
@@ -145,11 +154,11 @@ TEST(GoldenMessages, runs_keep_the_order_of_their_items) {
 TEST(GoldenMessages, members_to_the_leader) {
   namespace members = directory::membership;
   Goldens<members::ToLeader> all;
-  all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true, 6},
-             "002e000200000000000000010018000300000000000000040000000000000005000000000000000101060"
-             "0000000000000");
+  all.expect(members::Hello{2, true, false, {3, 4, 5}, true, true, 6, 7},
+             "003600020000000000000001001800030000000000000004000000000000000500000000000000010106"
+             "000000000000000700000000000000");
   all.expect(members::Ready{true, true}, "0102000101");
-  all.expect(members::Goodbye{true, true}, "0202000101");
+  all.expect(members::Goodbye{true}, "02010001");
   all.expect(members::Forget{1, 2}, "030c00010000000000000002000000");
   all.expect(members::Confirm{1, {{kId, 2}}, true},
              "042500010000000000000001001800a1a20000000000000000000000000000020000000000000001");
@@ -279,12 +288,14 @@ TEST(GoldenMessages, losses_and_progress) {
   directory::Health health{
       1, {2}, 3, 4, 5, "why", {{6, 7, 8, 9, 10, 11, 12, "e"}}, {{13, 14, "u", 15, 16, 17}}};
   health.gap_count = 18;
-  health.gaps = {{19, true, 20, {"f/"}}};
+  health.gaps = {{19, 20, "f/"}};
+  health.nameless_scopes = {"s"};
+  health.has_intents = true;
   news.expect(health,
-              "029a00010000000100020000000300000000000000040000000000000005000000000000000300776879"
+              "029d00010000000100020000000300000000000000040000000000000005000000000000000300776879"
               "0133000600000007000000080000000000000009000000000000000a000000000000000b000000000000"
               "000c00000000000000010065011f000d0000000e0000000100750f000000000000001000000000000000"
-              "1100000012000000010013001300000001140000000000000001000200662f");
+              "1100000012000000010010001300000014000000000000000200662f010001007301");
   EXPECT_EQ(news.missing(), 0U);
 
   Goldens<wire::ProgressMessage> progress;
@@ -299,10 +310,12 @@ TEST(GoldenMessages, names) {
                         .from = cursor,
                         .count_max = 5,
                         .selection = ListSelection::kUnderReplicated,
-                        .delimiter = "/"};
-  expect_record(directory::ListRequest{2, query, true},
-                "2e00020000000000000023000101006114000203000000040000000000000005006166746572050000"
-                "000201002f0001");
+                        .delimiter = "/",
+                        .is_of_files = true};
+  expect_record(
+      directory::ListRequest{2, query, true},
+      "310002000000000000002600000101006114000203000000040000000000000005006166746572050000"
+      "000201002f00010001");
   const ListedObject object{.id = kId,
                             .state = ListedState::kPrefix,
                             .data_bytes = 1,
@@ -313,10 +326,12 @@ TEST(GoldenMessages, names) {
                             .last_node = 6};
   ListPage page{.error = "why", .next = cursor, .is_ordered = true, .objects = {object}};
   page.gaps = kGapAway;
-  expect_record(directory::ListAnswer{2, false, page, true},
-                "7500020000000000000000690003007768791400020300000004000000000000000500616674657201"
-                "01004500a1a20000000000000000000000000000040100000000000000020000000300000005000000"
-                "00000000160000000100020000000000000000000000000000006e6e060000000800000001");
+  page.unfinished = "f/";
+  expect_record(
+      directory::ListAnswer{2, false, page, true},
+      "7b000200000000000000006f000300776879140002030000000400000000000000050061667465720101"
+      "004700a1a200000000000000000000000000000401000000000000000200000003000000050000000000"
+      "0000160000000100020000000000000000000000000000006e6e000006000000080000000200662f01");
 }
 
 // The bytes are today's, and today's decoder takes them.

@@ -84,31 +84,31 @@ def test_an_unfinished_put_blocks_readers_until_another_covers_it(cluster):
         assert "has not finished" in get(reader, "top/m/")
     told = get(reader, "top/m")
     assert "--delete" in told and "--partial" in told
-    assert "name:top/m/ has not finished" in get(reader, "top/")
+    assert "top/m/ has not finished" in get(reader, "top/")
     assert get(reader, "top/other/") == SMALL
     assert 0 < len(get(reader, "top/m/", "--partial")) < len(LARGE)
-    folders = Files(reader.store, timeout=0.3).folders
+    folders = Files(reader.store, timeout=0.3)
     with pytest.raises(objd.UnavailableError, match="--delete"):
-        folders.finished("top/m/")
-    assert len(folders.finished("top/other/")) == len(SMALL)
+        folders.entries("top/m/")
+    assert len(folders.entries("top/other/")) == len(SMALL)
 
-    assert "had not finished" in put(reader, {"f00": b"new"}, "top/m", "--replace").stderr
+    put(reader, {"f00": b"new"}, "top/m", "--replace")
+    assert "pass --replace" in call(reader, "put", write("again", LARGE), "--name", "top/m").stderr
     assert "has not finished" in get(reader, "top/m/")
     put(reader, LARGE, "top/m", "--replace")
     assert get(reader, "top/m/") == LARGE and len(names(reader)) == len(LARGE) + len(SMALL)
 
 
-def test_a_mark_above_a_folder_blocks_only_the_folders_that_it_names(cluster):
+def test_a_mark_above_a_folder_blocks_its_readers_and_its_removal(cluster):
     writer, reader = add(cluster, "16M", "64M")
     put(reader, SMALL, "top/other")
     with stuck_put(writer, "top", tree=LARGE | {"a/x": b"x", "a/y/z": b"z"}):
         pass
-    assert "name:top/ has not finished" in get(reader, "top/a/y/")
-    assert get(reader, "top/other/") == SMALL
-    folders = Files(reader.store, timeout=0.3).folders
-    with pytest.raises(objd.UnavailableError, match="'top/' has not finished"):
-        folders.finished("top/a/y/")
-    assert folders.finished("top/other/")
+    for name in "top/a/y/", "top/other/", "top/absent":
+        assert "top/ has not finished" in get(reader, name)
+    with pytest.raises(objd.UnavailableError, match="top/ has not finished"):
+        Files(reader.store, timeout=0.3).find("top/absent")
+    assert "'top/' has not" in call(reader, "--timeout", "300", "rm", "--prefix", "top/a/").stderr
     put(reader, SMALL, "top", "--delete")
     assert get(reader, "top/") == SMALL and len(names(reader)) == len(SMALL)
 
@@ -152,28 +152,26 @@ def test_a_put_adds_no_file_to_the_folder_that_has_replaced_it(cluster, size):
         wait_until(lambda: "m/a" in names(large) and small.status()["waiting"]["creates"])
         put(large, SMALL, "m", "--delete")
         late = support.Background(lambda: small.store.get("m/b", 3))
-        if size < MIB:  # a batch has no step between its room and its seals
-            first.wait(support.DEADLINE)
         small.store.delete("filler")
         assert first.wait(support.DEADLINE) == 1
     assert isinstance(late.result(), objd.TimedOutError)
     assert get(large, "m/") == SMALL
 
 
-def test_delete_takes_the_files_of_an_earlier_put_that_ends_before_it(cluster):
+def test_delete_ends_an_earlier_put_and_takes_its_files(cluster):
     nodes = add(cluster, "32M", "32M")
     for number, node in enumerate(nodes):
         node.store.put(f"filler{number}", bytes(16 * MIB))
     other = {f"g{name}": data for name, data in LARGE.items()}
     with (stuck_put(nodes[0], "m") as first,
           stuck_put(nodes[1], "m", "--delete", tree=other) as last):
-        for number, process in enumerate([first, last]):
+        for number, (process, status) in enumerate([(first, 1), (last, 0)]):
             nodes[0].store.delete(f"filler{number}")
-            assert process.wait(support.DEADLINE) == 0
+            assert process.wait(support.DEADLINE) == status
     assert names(nodes[0]) == [f"m/{name}" for name in other]
 
 
-def test_the_mark_of_delete_names_the_folders_that_it_will_remove(cluster):
+def test_the_mark_of_delete_covers_the_folders_that_it_will_remove(cluster):
     [node] = add(cluster, "16M")
     put(node, SMALL, "m/old")
     with stuck_put(node, "m", "--delete"):
@@ -239,12 +237,12 @@ def test_a_crash_of_the_first_node_fails_only_the_folders_that_may_lack_files(cl
     wait_until(lambda: get(second, "m/plain/") == SMALL | {"more": b"1"})
     crash(first)
     told = get(second, "m/plain/")
-    assert "has crashed" in told and "--partial" in told
+    assert "may have lost files" in told and "--partial" in told
     with pytest.raises(objd.LostError, match="partial"):
-        Files(second.store).folders.entries("m/plain/")
+        Files(second.store).entries("m/plain/")
     assert get(second, "m/plain/", "--partial") == get(second, "other/") == SMALL
     assert get(second, "m/twice/") == get(second, "m/durable/") == SMALL | {"more": b"1"}
-    wait_until(lambda: "m/ may lack files" in call(second, "doctor").stdout)
+    wait_until(lambda: "m/plain/ may lack files" in call(second, "doctor").stdout)
     put(first, SMALL, "m/new")
     assert get(second, "m/new/") == SMALL
     assert call(second, "forget", "--gaps").returncode == 0
@@ -358,26 +356,76 @@ def test_a_removal_without_a_slash_marks_its_folder(cluster):
     assert node.status()["counters"]["puts"] == before + 1 and not names(node)
 
 
-def test_a_removal_in_python_takes_a_mark_last(cluster, monkeypatch):
+def test_a_killed_removal_leaves_no_folder_that_looks_whole(cluster):
     [node] = add(cluster, "16M")
-    with stuck_put(node, "m"):
-        pass
-    monkeypatch.setattr(objd.Store, "delete_prefix", lambda *_, partial: 0)
-    Files(node.store).remove_all("m/")
-    assert [name[:12] for name in names(node)] == ["m/.objd-put-"]
+    node.store.put_many({f"m/{number}": b"" for number in range(600)})
+    assert objd._core.Pages(node.store, "m/", None, None, True, False).delete_next() < 600
+    assert "has not finished" in get(node, "m/")
+    assert Files(node.store).remove_all("m/") and not names(node)
 
 
-def test_a_folder_that_is_too_deep_or_too_linked_is_refused(cluster):
+def test_a_removal_that_loses_its_mark_waits_and_goes_on(cluster):
+    [node] = add(cluster, "16M")
+    node.store.put_many({f"m/{number}": b"" for number in range(900)})
+    first, second = (objd._core.Pages(node.store, "m/", None, None, True, False) for _ in range(2))
+    first.delete_next()
+    second.delete_next()
+    for _ in range(2):
+        with pytest.raises(objd.UnavailableError, match="taken"):
+            first.delete_next()
+    for pages in second, first:
+        node.store.put("m/!", b"")
+        while not pages.done:
+            pages.delete_next()
+        assert names(node) == ["m/!"] * (pages is second)
+        node.store.delete("m/!")
+
+
+@pytest.mark.parametrize("how", ["full", "drained"])
+def test_a_node_that_takes_no_put_still_removes_a_folder(cluster, how):
+    node, _ = add(cluster, "16M", "64M")
+    put(node, SMALL, "m")
+    with contextlib.ExitStack() as stack:
+        if how == "full":
+            stack.enter_context(stuck_put(node, "other"))
+        else:
+            node.run("drain")
+        before = node.status()["counters"]["puts"]
+        assert call(node, "rm", "--prefix", "m/").stdout == f"deleted {len(SMALL)} objects\n"
+        assert node.status()["counters"]["puts"] == before + 1
+
+
+@pytest.mark.parametrize("change", ["f00", "new", "f23"])
+def test_a_put_fails_if_its_source_changes(cluster, change):
+    [node] = add(cluster, "32M")
+    node.store.put("filler", bytes(20 * MIB))
+    with stuck_put(node, "m") as process:
+        write(process.args[-3], {change: b"other"})
+        node.store.delete("filler")
+        assert process.wait(support.DEADLINE) == 1
+    assert not names(node)
+
+
+def test_the_mark_of_a_jobs_put_ends_with_the_job_only_in_an_empty_folder(cluster):
+    [node] = add(cluster, "16M")
+    put(node, {"f00": b"old", "other": b"old"}, "used")
+    for name in "used", "empty":
+        with stuck_put(node, name, "--replace", "--scope", "job"):
+            pass
+        node.run("scope", "end", "job")
+    assert "has not finished" in get(node, "used/") and not node.store.list("empty/")
+
+
+def test_advice_quotes_the_name_of_a_folder(cluster):
+    [node] = add(cluster, "16M")
+    put(node, SMALL, "R&D; it's")
+    assert "--prefix 'R&D; it'\\''s/'`" in call(node, "rm", "name:R&D; it's/").stderr
+
+
+def test_a_folder_that_is_too_deep_is_refused(cluster):
     [node] = add(cluster, "16M")
     subprocess.run(["mkdir", "-p", "deep" + "/d" * 600], check=True)
-    assert "1024 bytes" in call(node, "put", "deep").stderr
-    write("linked", {"25/file": b""})
-    for level in range(25):
-        os.mkdir(f"linked/{level}")
-        for name in "ab":
-            os.symlink(f"../{level + 1}", f"linked/{level}/{name}")
-    assert "1,000,000 paths" in call(node, "put", "linked/0").stderr
-    assert not names(node)
+    assert "1024 bytes" in call(node, "put", "deep").stderr and not names(node)
 
 
 def test_a_job_stores_a_file_above_its_arena_only_in_its_own_store(cluster, tmp_path):

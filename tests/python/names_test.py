@@ -206,19 +206,15 @@ def test_a_put_a_replace_or_a_delete_ends_a_loss(bereft: objd.Store) -> None:
 
 def test_a_lost_file_is_there_until_it_is_written_or_removed(bereft: objd.Store) -> None:
     files = Files(bereft)
-    assert (file := files.find("lost/5")) is not None and file.is_lost
-    assert files.are_taken(["lost/5", "never put"]) == [True, False]
-    for call in (lambda: files.read_newest("lost/5", None, None),
-                 lambda: files.write("lost/5", b"only if new", if_version=0)):
-        with pytest.raises(objd.LostError):
-            call()
+    assert (file := files.find("lost/5")) is not None and file.entry.state == "lost"
+    with pytest.raises(objd.LostError):
+        files.read_newest("lost/5", None, None)
     files.write("lost/5", b"new")
     assert files.read_newest("lost/5", None, None) == b"new"
     assert files.remove("lost/6") and files.find("lost/6") is None
 
 
-def test_a_list_that_may_lack_objects_fails_unless_it_is_partial(
-        caplog: pytest.LogCaptureFixture) -> None:
+def test_a_list_shows_a_gap_as_a_lost_entry() -> None:
     with support.Cluster(transport=support.TRANSPORT, net_devices="lo") as cluster:
         cluster.reserve_directories()
         head, other = (cluster.add(ready_by="nodes") for _ in range(2))
@@ -227,17 +223,15 @@ def test_a_list_that_may_lack_objects_fails_unless_it_is_partial(
         head.store.delete("nothing")  # returns when the leader has stored its folders
         head.kill()
         head.start()
-        for call in (lambda: other.store.list("set/"), lambda: [*other.store.iter("set/")],
-                     lambda: asyncio.run(other.store.aio.list("set/"))):
-            with pytest.raises(objd.LostError, match="partial"):
-                call()
-        assert names(other.store.list("set/", partial=True)) == ["set/left"]
-        assert "may be incomplete" in caplog.text
+        for found in (other.store.list("set/"), [*other.store.iter("set/")],
+                      asyncio.run(other.store.aio.list("set/"))):
+            assert [(each.name, each.state) for each in found] \
+                == [("set/.objd-gap", "lost"), ("set/left", "sealed")]
         assert names(other.store.list("set/", cluster=False)) == ["set/left"]
 
 
 def test_c_lists_and_deletes_beside_a_gap_only_with_its_partial_flag() -> None:
-    of_cluster, partial, unavailable, away = 1, 32, -15, 8
+    of_files, partial, unavailable, lost, away = 64, 32, -15, -17, 8
     lib = ctypes.CDLL(objd._core.__file__)  # which finds the symbols of its libobj
     client, count = ctypes.c_void_p(), ctypes.c_uint64()
     cursor, entries = (ctypes.create_string_buffer(MIB) for _ in range(2))
@@ -254,8 +248,9 @@ def test_c_lists_and_deletes_beside_a_gap_only_with_its_partial_flag() -> None:
         head.start()
         other.store.put("after the rebuild", 4)
         assert lib.obj_open(other.socket.encode(), None, ctypes.byref(client)) == 0
-        for flags, status, listed in (0, unavailable, 0), (partial, 0, 2):
-            assert lib.obj_list_entries(client, b"set/", of_cluster | flags, cursor, entries,
+        wait_until(lambda: other.cluster()["gaps"])
+        for flags, status, listed in (0, lost, 0), (partial, 0, 2):
+            assert lib.obj_list_entries(client, b"set/", of_files | flags, cursor, entries,
                                         ctypes.c_size_t(8), ctypes.byref(count)) == status
             assert count.value == listed
         assert lib.obj_list_gaps(cursor) & away

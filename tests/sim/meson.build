@@ -16,7 +16,7 @@ gtest_programs += {
     'whole_clock',
     'whole_cluster',
     'whole_counts',
-    'whole_gaps',
+    'whole_files', 'whole_gaps',
     'whole_hints',
     'whole_kept',
     'whole_leases',

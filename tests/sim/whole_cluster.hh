@@ -129,9 +129,6 @@ class WholeCluster {
   }
 
   uint64_t next_directory_step_ns() const { return directories_[0].server->next_step_ns(); }
-  const directory::KeptFolders& kept_folders(size_t index) const {
-    return directories_[index].server->members().folders();
-  }
 
   // The test may have changed a node or its fakes, so by default that counts as an event.
   void step(bool is_event = true) {

@@ -4,89 +4,16 @@
 // Method: node 1 lists folders whose files lie on nodes 2 and 3, while nodes and directories die.
 #include <gtest/gtest.h>
 
-#include <array>
-#include <optional>
 #include <string>
-#include <vector>
 
-#include "node/status/listing_report.hh"
-#include "tests/sim/whole_cluster.hh"
+#include "tests/sim/folder_site.hh"
 
 namespace obj::sim::whole_gaps_test {
 namespace {
 
-using Names = std::vector<std::string>;
-
-constexpr uint64_t kLossMs = 3000;
-
-class WholeGaps : public testing::Test {
- protected:
-  explicit WholeGaps(bool is_elected = false) : cluster_(1, 1, is_elected) {
-    cluster_.step_ns = 1'000'000;
-    restart_directory();
-    for (const uint32_t number : {1U, 2U, 3U}) start(number);
-    cluster_.run_ms(kLossMs + 500);
-  }
-
-  void start(uint32_t number) {
-    cluster_.start_node(number, {.arena_bytes = 1 << 20, .journal_disk = &journals_.at(number)});
-  }
-  void restart_directory() {
-    cluster_.start_directory(0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
-  }
-  // No directory sees it.
-  void crash_with_directory(uint32_t number) {
-    cluster_.kill_directory();
-    cluster_.kill_node(number);
-    restart_directory();
-    start(number);
-    ASSERT_TRUE(cluster_.settle());
-  }
-  void put(uint32_t node, const std::string& name, Attributes attributes = {}) {
-    attributes.name = name;
-    ASSERT_TRUE(cluster_.node(node).put(object_id_from_name(name), {}, attributes));
-    ASSERT_TRUE(cluster_.settle());
-    cluster_.run_ms(100);
-  }
-  void ask(const Operation& request) {
-    const uint32_t tag = cluster_.node(1).ask(request);
-    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(1).answer(tag) != nullptr; }));
-    EXPECT_EQ(cluster_.node(1).answer(tag)->completion.outcome, session::Outcome::kOk);
-  }
-  ListPage page(ListQuery query) {
-    query.is_cluster = true;
-    std::optional<ListPage> answer;
-    report_listing(cluster_.node(1).parts(), query, cluster_.now_ns(),
-                   [&](const ListPage& found) { answer = found; });
-    EXPECT_TRUE(cluster_.run_until([&] { return answer.has_value(); }));
-    ListPage found = answer.value_or(ListPage());
-    EXPECT_EQ(found.error, "");
-    return found;
-  }
-  uint32_t gaps(const std::string& prefix) {
-    return page({.prefix = prefix, .count_max = 99}).gaps;
-  }
-  Names with_missing(const std::string& prefix, const std::string& delimiter = "") {
-    Names names;
-    for (const ListedObject& each :
-         page({.prefix = prefix, .count_max = 99, .delimiter = delimiter, .with_missing = true})
-             .objects) {
-      const char* const state = each.state == ListedState::kLost      ? " lost"
-                                : each.state == ListedState::kMissing ? " missing"
-                                                                      : "";
-      names.push_back(each.attributes->name + state);
-    }
-    return names;
-  }
-  const directory::Health& health() {
-    cluster_.run_ms(700);
-    return cluster_.node(1).objects.losses.health().last();
-  }
-  size_t records() { return cluster_.decisions().entries(directory::DecisionTable::kFolders); }
-
-  std::array<FakeJournalDisk, 4> journals_;
-  WholeCluster cluster_;
-};
+using folders::kLossMs;
+using folders::Names;
+using WholeGaps = folders::FolderSite;
 
 TEST_F(WholeGaps, only_a_page_that_omits_a_missing_name_is_incomplete) {
   for (const char* name : {"a/1", "b/1", "b/3"}) put(2, name);
@@ -142,9 +69,9 @@ TEST_F(WholeGaps, a_first_page_tells_that_a_turn_has_not_ended) {
   EXPECT_EQ(gaps("a/"), kGapUnflushed);
 }
 
-class WholeElectedGaps : public WholeGaps {
+class WholeElectedGaps : public folders::FolderSite {
  protected:
-  WholeElectedGaps() : WholeGaps(true) {}
+  WholeElectedGaps() : FolderSite(true) {}
 };
 
 TEST_F(WholeElectedGaps, a_standby_cannot_tell) {
@@ -153,21 +80,26 @@ TEST_F(WholeElectedGaps, a_standby_cannot_tell) {
   EXPECT_NE(gaps("a/") & kGapUnknown, 0U);
 }
 
-TEST_F(WholeGaps, an_unwatched_crash_concerns_the_older_files_of_its_folders) {
-  for (const char* name : {"a/1", "b/1"}) put(2, name);
+TEST_F(WholeGaps, an_unwatched_crash_concerns_only_the_folders_that_lack_names) {
+  for (const char* name : {"a/1", "b/1", "b/whole/1"}) put(2, name);
   put(3, "b/2");
+  stay_quiet();
   crash_with_directory(3);
   EXPECT_EQ(gaps("a/"), 0U);
+  EXPECT_EQ(gaps("b/whole/"), 0U);
   EXPECT_EQ(gaps("b/"), kGapCrash);
-  put(2, "b/new/1");
-  EXPECT_EQ(gaps("b/new/"), 0U);
+  EXPECT_EQ(stat("b/2").gaps, kGapCrash);
+  EXPECT_EQ(with_missing("b/", "/"), (Names{"b/.objd-gap lost", "b/1", "b/whole/"}));
   ASSERT_EQ(health().gaps.size(), 1U);
-  EXPECT_EQ(health().gaps[0].folders, Names{"b/"});
+  EXPECT_EQ(health().gaps[0].folder, "b/");
 
+  // Neither a later file nor a removal makes up for the lost one.
+  put(2, "b/3");
+  ask(op::Delete{object_id_from_name("b/1")});
+  stay_quiet();
   restart_directory();
   ASSERT_TRUE(cluster_.settle());
   EXPECT_EQ(gaps("b/"), kGapCrash);
-  EXPECT_EQ(gaps("b/new/"), 0U);
   ask(op::Forget{0});
   restart_directory();
   ASSERT_TRUE(cluster_.settle());
@@ -175,15 +107,41 @@ TEST_F(WholeGaps, an_unwatched_crash_concerns_the_older_files_of_its_folders) {
   EXPECT_EQ(health().gap_count, 0U);
 }
 
-TEST_F(WholeGaps, a_member_that_is_late_is_a_gap_until_it_returns_or_is_forgotten) {
+TEST_F(WholeGaps, a_delete_of_its_entry_ends_a_gap) {
+  for (const char* name : {"a/1", "b/1"}) put(3, name);
+  crash_with_directory(3);
+  ask(op::Delete{object_id_from_name("a/.objd-gap")});
+  EXPECT_EQ(gaps("a/"), 0U);
+  EXPECT_EQ(gaps("b/"), kGapCrash);
+}
+
+TEST_F(WholeGaps, a_changing_folder_has_a_gap_only_if_one_of_its_holders_has_failed) {
+  put(2, "a/1");
+  put(3, "b/1");
+  stay_quiet();
+  put(2, "a/2");
+  put(3, "b/2");
+  put(2, "b/3");
+  crash_with_directory(3);
+  EXPECT_EQ(gaps("a/"), 0U);
+  EXPECT_EQ(gaps("b/"), kGapCrash) << "it has as many names as when it was last counted";
+}
+
+TEST_F(WholeGaps, a_member_that_is_late_is_a_gap_until_it_returns) {
   put(2, "b/1");
   put(3, "b/2");
-  for (const bool returns : {true, false}) {
+  for (const bool is_quiet : {false, true}) {
+    if (is_quiet) stay_quiet();
     cluster_.node(3).freeze(true);
     restart_directory();
     cluster_.run_ms(2 * kLossMs);
     EXPECT_EQ(gaps("b/"), kGapAway);
-    returns ? cluster_.node(3).freeze(false) : ask(op::Forget{3});
+    WholeNode& remover = cluster_.node(1);
+    const std::string mark = "b/" + std::string(kSoleMark);
+    const uint32_t tag =
+        remover.begin_put(object_id_from_name(mark), {}, {.name = mark}, 0, file_terms());
+    EXPECT_TRUE(remover.await(tag).detail.contains("is away")) << remover.answer(tag)->detail;
+    cluster_.node(3).freeze(false);
     cluster_.run_ms(3000);
     EXPECT_EQ(gaps("b/"), 0U);
   }
@@ -198,31 +156,8 @@ TEST_F(WholeGaps, a_gap_outlasts_the_write_off_of_its_member) {
       0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .tombstone_retention_s = 1});
   ASSERT_TRUE(
       cluster_.run_until([&] { return !cluster_.directory_state().members().former().empty(); }));
+  cluster_.run_ms(200);
   EXPECT_EQ(gaps("b/"), kGapCrash);
-  ask(op::Forget{3});
-  EXPECT_EQ(gaps("b/"), 0U);
-}
-
-TEST_F(WholeGaps, and_its_return_if_it_drops_what_nobody_confirms) {
-  FakeTierDisk disk;
-  const auto start_with_disk = [&]() -> WholeNode& {
-    return cluster_.start_node(3, {.disk = &disk, .journal_disk = &journals_.at(3)});
-  };
-  start_with_disk();
-  put(2, "b/1");
-  put(3, "b/2");
-  cluster_.kill_directory();
-  ASSERT_TRUE(cluster_.stop_node(3).empty());
-  cluster_.start_directory(
-      0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .tombstone_retention_s = 1});
-  ASSERT_TRUE(
-      cluster_.run_until([&] { return !cluster_.directory_state().members().former().empty(); }));
-  ReturnReview& review = start_with_disk().objects.membership.review();
-  review.set_policy(UnconfirmedPolicy::kDrop);
-  cluster_.run_ms(3000);
-  ASSERT_EQ(review.dropped(), 1);
-  EXPECT_EQ(gaps("b/"), kGapCrash);
-  cluster_.kill_node(3);
 }
 
 TEST_F(WholeGaps, losses_that_the_leader_cannot_record_are_a_gap) {
@@ -254,12 +189,25 @@ TEST_F(WholeGaps, a_loss_is_a_gap_only_until_a_leader_has_stored_it) {
     restart_directory();
     ASSERT_TRUE(cluster_.settle());
     EXPECT_EQ(gaps("b/"), watched_ms > kLossMs ? 0U : kGapCrash);
-    EXPECT_EQ(with_missing("b/").size(), watched_ms > kLossMs ? 2U : 1U);
+    EXPECT_EQ(with_missing("b/"), watched_ms > kLossMs ? (Names{"b/1", "b/2 lost"})
+                                                       : (Names{"b/.objd-gap lost", "b/1"}));
     cluster_.run_ms(kLossMs);
   }
 }
 
-TEST_F(WholeGaps, a_stop_is_a_gap_only_if_it_loses_an_object) {
+// The node's crash is over when the second leader looks, but its loss is not stored yet.
+TEST_F(WholeGaps, a_crash_counts_until_its_losses_are_stored) {
+  put(2, "b/1", {.ttl_ms = 600'000});
+  put(3, "b/2");
+  cluster_.kill_node(3);
+  start(3);
+  cluster_.run_ms(kLossMs - 1500);
+  restart_directory();
+  ASSERT_TRUE(cluster_.settle());
+  EXPECT_EQ(gaps("b/"), kGapCrash);
+}
+
+TEST_F(WholeGaps, a_stop_makes_a_changing_folder_a_gap_only_if_it_loses_an_object) {
   for (const bool has_lost : {false, true}) {
     put(2, "b/" + std::to_string(has_lost));
     put(3, "b/2");
@@ -271,91 +219,70 @@ TEST_F(WholeGaps, a_stop_is_a_gap_only_if_it_loses_an_object) {
   }
 }
 
-TEST_F(WholeGaps, replicas_outlast_fewer_gaps_and_durable_puts_any_crash) {
-  put(1, "b/twice/1", {.replicas = 2});
+TEST_F(WholeGaps, a_changing_folder_outlasts_fewer_crashes_than_it_has_replicas) {
   // The nodes have no storage.
-  ASSERT_TRUE(cluster_.node(1).plant(object_id_from_name("b/durable/1"), {},
-                                     {.name = "b/durable/1", .is_durable = true}));
-  put(2, "b/2");
-  put(3, "b/3");
+  ASSERT_TRUE(cluster_.node(3).plant(object_id_from_name("durable/1"), {},
+                                     {.name = "durable/1", .is_durable = true}));
+  put(3, "twice/1", {.replicas = 2});
+  put(3, "once/1");
   crash_with_directory(3);
-  EXPECT_EQ(gaps("b/twice/"), 0U);
-  crash_with_directory(2);
-  EXPECT_EQ(gaps("b/twice/"), kGapCrash);
-  EXPECT_EQ(gaps("b/durable/"), 0U);
-  cluster_.kill_node(2);
-  restart_directory();
-  cluster_.run_ms(2 * kLossMs);
-  EXPECT_EQ(gaps("b/durable/"), kGapAway);
+  EXPECT_EQ(gaps("twice/"), 0U);
+  EXPECT_EQ(gaps("durable/"), 0U);
+  EXPECT_EQ(gaps("once/"), kGapCrash);
 }
 
-TEST_F(WholeGaps, a_record_names_few_folders_and_only_those_that_the_member_still_has) {
-  constexpr int kFolders = 70;
-  put(2, "other/1");
-  const auto fill = [&] {
-    for (int number = 0; number < kFolders; number++) put(3, std::to_string(number) + "/1");
-  };
-  fill();
-  for (int number = 1; number < kFolders; number++)
-    ask(op::Delete{object_id_from_name(std::to_string(number) + "/1")});
-  cluster_.run_ms(2000);
+TEST_F(WholeGaps, expired_objects_and_ended_scopes_leave_no_gap_and_no_record) {
+  ask(op::OpenScope{"job"});
+  put(3, "b/job", {.scope = scope_id_of("job")});
+  put(2, "b/ttl", {.ttl_ms = 4000});
+  stay_quiet();
   crash_with_directory(3);
-  EXPECT_EQ(gaps("other/"), 0U);
-  fill();
-  crash_with_directory(3);
-  EXPECT_EQ(gaps("other/"), kGapCrash);
-  ask(op::Forget{0});
-  ask(op::Delete{object_id_from_name("other/1")});
-  cluster_.run_ms(2000);
+  EXPECT_EQ(gaps("b/"), kGapCrash);
+  ask(op::EndScope{scope_id_of("job")});
+  cluster_.kill_directory();
+  cluster_.run_ms(4000);
+  restart_directory();
+  cluster_.run_ms(3000);
+  EXPECT_EQ(gaps("b/"), 0U);
   EXPECT_EQ(records(), 0U);
 }
 
-TEST(WholeFolders, no_directory_remembers_the_nodes_that_have_left) {
-  WholeCluster cluster(1, 2, true);
-  cluster.step_ns = 1'000'000;
-  for (const size_t index : {0U, 1U}) {
-    cluster.start_directory(index, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
+TEST_F(WholeGaps, the_rows_of_an_array_share_a_record_whose_gap_can_end_in_parts) {
+  constexpr int kRows = 60;
+  WholeNode& writer = cluster_.node(3);
+  for (int row = 0; row < kRows; row++) {
+    const std::string name = "array/c/" + std::to_string(row) + "/0";
+    writer.await(writer.begin_put(object_id_from_name(name), {}, {.name = name}, 0, file_terms()));
   }
-  cluster.start_node(1, {.arena_bytes = 1 << 20});
-  for (uint32_t number = 2; number < 8; number++) {
-    cluster.start_node(number, {.arena_bytes = 1 << 20});
-    ASSERT_TRUE(cluster.settle());
-    const std::string name = (number % 2 == 0 ? "a/" : "a") + std::to_string(number);
-    Attributes attributes{.retention = Retention::kKeep};
-    attributes.name = name;
-    ASSERT_TRUE(cluster.node(number).put(object_id_from_name(name), {}, attributes));
-    ASSERT_TRUE(cluster.settle());
-    cluster.node(number).objects.membership.say_goodbye(true, true);
-    cluster.run_ms(100);
-    cluster.kill_node(number);
-  }
-  cluster.run_ms(4 * kLossMs);
-  EXPECT_EQ(cluster.kept_folders(0).holder_count() + cluster.kept_folders(1).holder_count(), 1U);
-}
-
-TEST_F(WholeGaps, a_delete_returns_only_when_the_store_has_the_folders) {
-  put(2, "b/1");
-  ask(op::Delete{object_id_from_name("first")});
-  cluster_.decisions().commit_delay_ns = 2'000'000'000;
-  put(3, "b/2");
-  ask(op::Delete{object_id_from_name("b/mark")});
+  put(2, "other/1");
+  stay_quiet();
   EXPECT_EQ(records(), 2U);
+  crash_with_directory(3);
+  EXPECT_EQ(gaps("other/"), 0U);
+  EXPECT_EQ(stat("array/c/7/0").gaps, kGapCrash);
+
+  WholeNode& remover = cluster_.node(1);
+  const std::string mark = "array/c/7/" + std::string(kSoleMark);
+  remover.await(remover.begin_put(object_id_from_name(mark), {}, {.name = mark}, 0, file_terms()));
+  for (const std::string& name : {std::string("array/c/7/.objd-gap"), mark})
+    ask(op::Delete{object_id_from_name(name)});
+  stay_quiet();
+  EXPECT_EQ(stat("array/c/7/0").gaps, 0U);
+  EXPECT_EQ(stat("array/c/8/0").gaps, kGapCrash);
 }
 
-// Node 3 has the mark of a put or removal. If it died with the leader now, the next leader would
-// show the files that remain as a whole folder.
-TEST_F(WholeGaps, no_file_goes_before_the_store_has_the_folders) {
+// If the leader died with node 3 now, the next one would find as many names as it has stored.
+TEST_F(WholeGaps, no_count_changes_before_the_store_knows_that_it_does) {
   for (const char* name : {"b/1", "b/2"}) put(2, name);
   ask(op::Delete{object_id_from_name("first")});
+  stay_quiet();
   cluster_.decisions().commit_delay_ns = 2'000'000'000;
-  put(3, "b/mark");
+  cluster_.node(3).begin_put(object_id_from_name("b/3"), {}, {.name = "b/3"}, 0, file_terms());
   cluster_.node(3).ask(op::Delete{object_id_from_name("b/1")});
   cluster_.run_ms(200);
-  ASSERT_EQ(records(), 1U);
-  EXPECT_EQ(with_missing("b/"), (Names{"b/1", "b/2", "b/mark"}));
-  cluster_.run_ms(2000);
-  ASSERT_EQ(records(), 2U);
-  EXPECT_EQ(with_missing("b/"), (Names{"b/2", "b/mark"}));
+  EXPECT_EQ(with_missing("b/"), (Names{"b/1", "b/2"}));
+  cluster_.run_ms(2500);
+  EXPECT_EQ(with_missing("b/"), (Names{"b/2", "b/3"}));
 }
 
 }  // namespace

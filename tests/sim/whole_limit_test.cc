@@ -255,7 +255,8 @@ TEST(LimitMessages, golden) {
             "\21\0\2\3\0\0\0\0\0\0\0\4\0\0\0\5\0\0\0"s);
   EXPECT_EQ(bytes_of(directory::RoomAnswer{1}), "\10\0\1\0\0\0\0\0\0\0"s);
   const std::string cursor = "\17\0"s + std::string(15, '\0');
-  EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}), "\33\0\0"s + cursor + "\1\0\0\0\0\1\0/\0"s);
+  EXPECT_EQ(bytes_of(ListQuery{.delimiter = "/"}),
+            "\36\0\0\0"s + cursor + "\1\0\0\0\0\1\0/\0\0\0"s);
 }
 
 }  // namespace

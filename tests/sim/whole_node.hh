@@ -101,6 +101,13 @@ inline FallbackFile new_guest_file() {
   return {UniqueFd(::memfd_create("guests", MFD_CLOEXEC)), UniqueFd(-1), 2 << 20, true};
 }
 
+// Of the write of a file. `mark` is the version of the mark that it depends on.
+inline session::PutTerms file_terms(Version mark = 0, std::optional<Version> if_version = {}) {
+  using session::PutTerms;
+  return {if_version.value_or(0), PutTerms::kFile | (if_version ? PutTerms::kIfVersion : 0) |
+                                      (mark != 0 ? guard_of(mark) << PutTerms::kGuardShift : 0)};
+}
+
 inline std::string address_of(uint32_t node) { return "node:" + std::to_string(node); }
 
 class WholeNode {
@@ -227,9 +234,10 @@ class WholeNode {
   }
   // As an inline put of any size, which waits for no room. Ends with answer(tag).
   uint32_t begin_put(const ObjectId& id, std::span<const std::byte> data,
-                     const Attributes& attributes = {}, int32_t timeout_ms = kPutTimeoutMs) {
+                     const Attributes& attributes = {}, int32_t timeout_ms = kPutTimeoutMs,
+                     session::PutTerms terms = {}) {
     const Result<ObjectRef> filled = create_filled(id, data, attributes);
-    if (filled) return ask(op::Seal{*filled, timeout_ms});
+    if (filled) return ask(op::Seal{*filled, timeout_ms, terms});
     parts().answer({1, next_tag_}, outcome_of(filled.error()));
     return next_tag_++;
   }

@@ -462,6 +462,8 @@ class RandomRun {
   }
 
   void remove_everything() {
+    folder_.close_scopes();
+    folder_.forget_gaps();
     std::ranges::copy(folder_.ids(), std::back_inserter(unrecorded_));
     for (const ObjectId& id : unrecorded_)
       site_.cluster.node(clients_.any_node()).ask(op::Delete{id});
@@ -511,6 +513,10 @@ class RandomRun {
     const bool knows_scopes = site_.history.wipes.empty();
     if (knows_scopes && site_.cluster.decisions(0).entries(directory::DecisionTable::kScopes) > 0)
       return "scopes are still stored";
+    for (const auto table :
+         {directory::DecisionTable::kFolderCounts, directory::DecisionTable::kFileNames}) {
+      if (site_.cluster.decisions(0).entries(table) > 0) return "folders or files are still stored";
+    }
     for (const uint32_t number : nodes_in(site_.living())) {
       WholeNode& node = site_.cluster.node(number);
       const std::string who = "node " + std::to_string(number);

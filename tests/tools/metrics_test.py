@@ -22,10 +22,10 @@ SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 
 # Parts of the report that are summed up, or are no metrics.
 ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
-             "get_latency", "cluster.traffic", "cluster.absent_nodes",
+             "get_latency", "cluster.traffic", "cluster.absent_nodes", "has_intents", "cluster.has_intents",
              "cluster.leader_figures.nodes_alive", "cluster.leader_figures.nodes_dead"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades", "buffers.count": "buffers",
-               "cluster.gap_count": "cluster_gaps"}
+               "gap_count": "gaps", "cluster.gap_count": "cluster_gaps"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "withheld", "reserve", "fallback"}
 
 

@@ -83,6 +83,9 @@ enum obj_error {
 	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
 	OBJ_ERANGE = -18,       /* a byte range does not lie within its object */
 	OBJ_EEND = -19,         /* the stream has ended, and all its steps were read */
+	OBJ_EISFOLDER = -20,    /* the name of the file is that of a folder */
+	OBJ_ENOTFOLDER = -21,   /* a folder in the file's path is a file */
+	OBJ_EBUSY = -22,        /* the folder is being put or removed, or a node is silent: try again */
 };
 
 struct obj_client;
@@ -278,6 +281,7 @@ int obj_copy(const struct obj_copy_part *parts, size_t count, uint32_t flags);
 #define OBJ_PUT_MISS_FAST 128u  /* for caches: fail at once, and wait for no leader or failed node */
 #define OBJ_PUT_NOT_DURABLE 256u /* a replace does not inherit OBJ_PUT_DURABLE */
 #define OBJ_PUT_KEEP_TTL 512u   /* a replace without `ttl_ms` expires when the old object would */
+#define OBJ_PUT_FILE 1024u      /* the name is a path: see obj_file_create() */
 /* These three describe every put, and change nothing. Listings mark kept objects with the first. */
 #define OBJ_PUT_KEEP 1u
 #define OBJ_PUT_EXCLUSIVE 4u
@@ -292,8 +296,11 @@ struct obj_put_options {
 	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
 	const char *scope;      /* the scope that owns it; "": none; NULL: $OBJD_SCOPE, if that is set */
 	uint64_t if_version;    /* with OBJ_PUT_IF_VERSION; 0: the object must not exist */
+	uint64_t mark_version;  /* with OBJ_PUT_FILE: the folder must still have this mark; 0: none */
+	uint32_t mode;          /* stored with it: the type and permissions, as in struct stat; 0: none */
+	uint32_t reserved_2;    /* 0 */
 };
-#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL, 0 }
+#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL, 0, 0, 0, 0 }
 
 /*
  * obj_put_with(), obj_create_with() -- obj_put() and obj_create() with options.
@@ -339,7 +346,8 @@ int obj_create_with(struct obj_client *client, const struct obj_id *id, uint64_t
  *
  * After the timeout: OBJ_ENOTFOUND if no node had it, OBJ_ETIMEOUT if one has it, if this one makes
  * it, or if that could not be found out. Before: OBJ_EUNAVAILABLE if its last holder died or failed
- * meanwhile, OBJ_ETOOLARGE if this node's arena cannot hold it. OBJ_ELIMIT (pins_max views held),
+ * meanwhile, OBJ_ETOOLARGE if this node's arena cannot hold it or it is a file in parts (read that
+ * by ranges). OBJ_ELIMIT (pins_max views held),
  * OBJ_EDAMAGED (it was spilled, and cannot be read back), OBJ_EDISCONNECTED, OBJ_EINVAL. After an
  * error nothing is pinned. OBJ_ELOST: it was kept, and died with a node; any other is waited for.
  */
@@ -1043,6 +1051,9 @@ struct obj_cursor {
 #define OBJ_LIST_WITH_MISSING 16u
 /* Listings and obj_delete_prefix(): go on though objects may be left out. See obj_list_gaps(). */
 #define OBJ_LIST_PARTIAL 32u
+/* Listings and obj_delete_prefix(): the prefix stands for a folder of the cluster, which a reader
+ * must see whole or not at all. See "files and folders" below. */
+#define OBJ_FILES 64u
 
 /*
  * obj_describe() -- the name and options of an object.
@@ -1077,7 +1088,9 @@ struct obj_item {
 	uint64_t version;       /* 0 for a common prefix, and for a put that is not sealed yet */
 	uint32_t has_owner;     /* 0: the object records none */
 	uint32_t owner;         /* the id of the user who made the put */
-	uint64_t reserved[2];   /* zero */
+	uint64_t part_bytes;    /* of a file in parts; else 0 */
+	uint32_t mode;          /* as in obj_put_options */
+	uint32_t reserved;      /* zero */
 };
 
 /* obj_describe() with the version and the owner. */
@@ -1100,7 +1113,7 @@ int obj_list_items(struct obj_client *client, const char *prefix, const char *de
 /*
  * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with `prefix`.
  *
- *   flags    OBJ_ALL_NAMES, which an empty prefix needs, and OBJ_LIST_PARTIAL; or 0
+ *   flags    OBJ_ALL_NAMES, which an empty prefix needs, OBJ_FILES and OBJ_LIST_PARTIAL; or 0
  *   cursor   NULL: all of them. Else in/out: one page for each call, until cursor->done
  *   deleted  out, also after a failure: how many objects this call deleted
  *
@@ -1114,11 +1127,12 @@ int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t fl
 #define OBJ_GAP_MISSING 1u   /* it omits a kept object of its range, whose node is silent */
 #define OBJ_GAP_UNKNOWN 2u   /* the directory cannot tell: it does not lead, or misses too much */
 #define OBJ_GAP_UNFLUSHED 4u /* a node was slow, so it may lack its newest puts */
-/* No directory has seen what a node held in this top folder, and the listing has an object that was
- * put so that it could have gone too. That node is away, or has crashed. */
+/* The other three need OBJ_FILES. The folder may lack files that no directory can name, since a
+ * node is away or has lost them. */
 #define OBJ_GAP_AWAY 8u
 #define OBJ_GAP_CRASH 16u
 #define OBJ_GAP_OLD 32u      /* never set */
+#define OBJ_GAP_UNFINISHED 64u /* a put or removal of the folder has not finished */
 
 /* Why the pages up to this cursor, listed with OBJ_LIST_PARTIAL, are incomplete: OBJ_GAP_ bits, or
  * 0. It also takes the cursor of obj_delete_prefix(). */
@@ -1130,6 +1144,148 @@ const char *obj_gap_text(uint32_t gaps);
 /* Accept what OBJ_GAP_AWAY and OBJ_GAP_CRASH stand for as lost, in the whole cluster. Errors as
  * obj_forget_node(). */
 int obj_forget_gaps(struct obj_client *client);
+
+/* ---- files and folders --------------------------------------------------------------------- */
+
+/*
+ * obj_file_stat() -- whether a name is a file or a folder, in one request.
+ *
+ *   flags  OBJ_LIST_PARTIAL, or 0
+ *   item   out. The state of a folder is OBJ_STATE_PREFIX, and that of a lost file OBJ_STATE_LOST
+ *
+ * OBJ_ENOTFOUND: it is neither. Where a listing with OBJ_FILES would fail, an absent name is
+ * OBJ_EBUSY or OBJ_ELOST instead.
+ *
+ * A file is an object whose name is a path, and a folder is all names below a prefix that ends in a
+ * slash. A large file is stored in parts. Range reads, lookups, listings, deletes and replaces treat
+ * it as one object. Gets, pins, pushes, spills and restores fail with OBJ_ETOOLARGE.
+ *
+ * A listing with OBJ_FILES asks the cluster, and needs a prefix. It fails with OBJ_ELOST if the
+ * folder may have lost files that it cannot name. It fails with OBJ_EBUSY, and empties the cursor,
+ * while the folder is being put or removed, or a silent node has files of it: drop the earlier pages,
+ * pause, and begin again. With OBJ_LIST_PARTIAL it does neither.
+ *
+ * obj_delete_prefix() with OBJ_FILES needs a prefix that ends in a slash. Such listings fail until
+ * it has finished, also if the process dies. After OBJ_EBUSY another put or removal has the folder:
+ * pause, and repeat the call with the same cursor.
+ */
+int obj_file_stat(struct obj_client *client, const char *name, uint32_t flags,
+		  struct obj_item *item);
+
+/*
+ * obj_file_read() -- read bytes of exactly the version that obj_file_stat() or a listing has given.
+ *
+ *   options  may be NULL; only is_cancelled and context count
+ *
+ * OBJ_EEXISTS: the file has been replaced or removed. Other errors as obj_read_ranges().
+ */
+int obj_file_read(struct obj_client *client, const struct obj_item *file, uint64_t offset,
+		  void *buffer, uint64_t size_bytes, int32_t timeout_ms,
+		  const struct obj_range_options *options);
+
+/* The id of the ordinary object that has the file's bytes from index * part_bytes on, for gets and
+ * pushes. OBJ_EINVAL: the file is one object, or is shorter. */
+int obj_file_part(const struct obj_item *file, uint64_t index, struct obj_id *id);
+
+/* A file that is being written. One thread at a time may use it, until its client is closed. */
+struct obj_file;
+
+#define OBJ_SIZE_UNKNOWN UINT64_MAX
+
+struct obj_file_options {
+	uint32_t struct_bytes;  /* set by OBJ_FILE_OPTIONS_INIT */
+	uint32_t reserved;      /* 0 */
+	uint64_t size_bytes;    /* of the whole file, or OBJ_SIZE_UNKNOWN */
+	uint64_t part_bytes;    /* a larger file is stored in parts of this size; 0: libobj chooses */
+	int64_t grace_ms;       /* how long the parts outlive a writer that has died; -1: as a scope */
+	const void *metadata;   /* copied by the call */
+	uint64_t metadata_bytes;
+	/* As in obj_range_options, but both stay borrowed until the file is closed. */
+	int (*is_cancelled)(void *context);
+	void *context;
+};
+#define OBJ_FILE_OPTIONS_INIT { sizeof(struct obj_file_options), 0, OBJ_SIZE_UNKNOWN, 0, -1, NULL, 0, NULL, NULL }
+
+/*
+ * obj_file_create() -- begin a file. Nobody sees it before obj_file_close().
+ *
+ *   put      as for obj_put_with(), with a name. OBJ_PUT_FILE is implied
+ *   options  may be NULL
+ *
+ * A file of known size is one object up to half of the arena, and one of unknown size up to 8 MiB.
+ * A larger one is stored in parts, and can have no TTL, scope or OBJ_PUT_CACHE: OBJ_ETOOLARGE.
+ *
+ * A put with OBJ_PUT_FILE fails with OBJ_EISFOLDER if its name is new and is that of a folder, and
+ * with OBJ_ENOTFOLDER if it lies below a file.
+ */
+int obj_file_create(struct obj_client *client, const struct obj_put_options *put,
+		    const struct obj_file_options *options, struct obj_file **file);
+
+/*
+ * obj_file_write() -- add bytes to the file.
+ *
+ *   timeout_ms  for each put that the call makes
+ *
+ * Errors as obj_put_with(). After one, obj_file_size() tells how far the file has come, and a file
+ * of unknown size can go on from there.
+ */
+int obj_file_write(struct obj_file *file, const void *data, uint64_t size_bytes,
+		   int32_t timeout_ms);
+
+/* The same without a copy: it adds at most `wanted_bytes`, and at least one if that is not 0. Fill
+ * `room` with them before the next call. */
+int obj_file_extend(struct obj_file *file, uint64_t wanted_bytes, int32_t timeout_ms,
+		    struct iovec *room);
+
+/* The bytes that the file has got so far. */
+uint64_t obj_file_size(const struct obj_file *file);
+
+/* Change the replicas of what is not stored yet, as after the loss of a node. */
+int obj_file_set_replicas(struct obj_file *file, uint32_t replicas);
+
+/*
+ * obj_file_close() -- make the file visible, and free the handle.
+ *
+ *   version  out, may be NULL
+ *
+ * After a failure the handle stays: repeat the call, or call obj_file_abort().
+ */
+int obj_file_close(struct obj_file *file, int32_t timeout_ms, uint64_t *version);
+
+/* Discard the file, and free the handle. NULL is allowed. */
+void obj_file_abort(struct obj_file *file);
+
+/*
+ * obj_rename() -- put `target` with the bytes and options of the file `source`, and delete that.
+ *
+ *   options  may be NULL. What they name overrides the source's. The target is replaced, unless
+ *            they have OBJ_PUT_EXCLUSIVE or OBJ_PUT_IF_VERSION
+ *
+ * The parts of a large file stay where they are. If the process dies in between, both names are
+ * whole files. OBJ_ENOTFOUND, OBJ_EISFOLDER, OBJ_EBUSY (the source's node is silent), and the errors
+ * of obj_put_with().
+ */
+int obj_rename(struct obj_client *client, const char *source, const char *target,
+	       int32_t timeout_ms, const struct obj_put_options *options);
+
+struct obj_delete_options {
+	uint32_t struct_bytes;       /* set by OBJ_DELETE_OPTIONS_INIT */
+	uint32_t reserved;           /* 0 */
+	const uint64_t *if_versions; /* NULL, or for each id the version that it must have; 0: any */
+	uint64_t mark_version;       /* as in obj_put_options */
+};
+#define OBJ_DELETE_OPTIONS_INIT { sizeof(struct obj_delete_options), 0, NULL, 0 }
+
+/*
+ * obj_delete_with() -- obj_delete_many() with conditions. `options` may be NULL.
+ *
+ * A status is OBJ_ENOTFOUND if there is no such object, OBJ_EEXISTS if it has another version, and
+ * OBJ_EBUSY if its folder has lost the mark.
+ */
+int obj_delete_with(struct obj_client *client, const struct obj_id *ids, size_t count,
+		    const struct obj_delete_options *options, int *statuses);
+
+/* ---- the daemon's state -------------------------------------------------------------------- */
 
 #define OBJ_STATUS_AUDIT 1u     /* the same, with a recount of the ledger; slow */
 #define OBJ_STATUS_TRANSFERS 2u /* the pulls that run: source, rate, progress, what they wait for */

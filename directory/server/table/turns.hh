@@ -77,6 +77,10 @@ class Turns {
       return each.second.node == kNoNode || each.second.node == node;
     });
   }
+  // Of the oldest batch with an open turn.
+  [[nodiscard]] uint64_t oldest_number() const {
+    return batches_.empty() ? UINT64_MAX : batches_.begin()->first;
+  }
   // Null: no turn is open.
   [[nodiscard]] const Batch* oldest() const {
     return batches_.empty() ? nullptr : &batches_.begin()->second;

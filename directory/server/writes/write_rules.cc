@@ -14,6 +14,12 @@ Verdict WriteRules::judge(NodeId writer, const Claim& claim, const Located& show
       !state_.holdings().is_vouched_for(shown)) {
     return {.kind = Verdict::Kind::kAwaiting};
   }
+  if (std::optional<Verdict> verdict = folders_.rules().judge(claim)) {
+    if (verdict->kind != Verdict::Kind::kAbsent) return *verdict;
+    const NodeId silent = awaited_holder(claim.id);
+    if (silent == kNoNode && !state_.holdings().may_miss(claim.id)) return *verdict;
+    return {.kind = Verdict::Kind::kAwaiting, .node = silent};
+  }
   return claim.needs_free_name() ? judge_put(writer, claim, shown) : judge_removal(claim, shown);
 }
 
@@ -76,7 +82,7 @@ Verdict WriteRules::judge_removal(const Claim& claim, const Located& shown) {
   using enum Verdict::Kind;
   if (const UserId owner = foreign_owner(claim, shown); owner != kNoUser)
     return {.kind = kNotOwner, .owner = owner};
-  if (claim.condition) {
+  if (claim.condition && !folders_.folders().counts().is_gap(claim.id)) {
     Verdict compared = compare(claim, shown.shape.version);
     if (compared.kind != kGranted) return compared;
   }
@@ -142,11 +148,12 @@ Verdict WriteRules::check_inheritance(const Claim& claim, const Located& shown) 
     return {.kind = claim.basis == 0 ? kGranted : kInherit};
   }
   const bool keeps_ttl = (claim.inherits & kInheritTtl) != 0 && old->attributes->ttl_ms != 0;
-  if (inherit(claim.attributes, claim.inherits, old->attributes) == claim.attributes &&
+  const AttributesRef handed_on = folders_.folders().handed_on(old->attributes);
+  if (inherit(claim.attributes, claim.inherits, handed_on) == claim.attributes &&
       (!keeps_ttl || claim.basis == old->version)) {
     return {};
   }
-  return {.kind = kInherit, .version = old->version, .attributes = old->attributes};
+  return {.kind = kInherit, .version = old->version, .attributes = handed_on};
 }
 
 // The owner of a put of the id that this client may not remove; kNoUser: there is none.

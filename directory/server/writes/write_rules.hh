@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "directory/server/folders/cluster_folders.hh"
 #include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/server/table/directory_state.hh"
@@ -32,8 +33,9 @@ struct Parties {
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class WriteRules {
  public:
-  WriteRules(DirectoryState& state, MemberService& members, MissingObjects& missing)
-      : state_(state), members_(members), missing_(missing) {}
+  WriteRules(DirectoryState& state, MemberService& members, MissingObjects& missing,
+             ClusterFolders& folders)
+      : state_(state), members_(members), missing_(missing), folders_(folders) {}
 
   // Returns kGranted, a reason to wait, kInherit or a refusal. `shown` is what the table shows of
   // the name.
@@ -55,6 +57,7 @@ class WriteRules {
   DirectoryState& state_;
   MemberService& members_;
   MissingObjects& missing_;
+  ClusterFolders& folders_;
 };
 
 }  // namespace obj::directory

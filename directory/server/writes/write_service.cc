@@ -24,14 +24,16 @@ writes::Order revoke_for(const writes::Claim& claim) {
 }  // namespace
 
 WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberService& members,
-                           MissingObjects& missing, ReplicationService& replicas)
+                           MissingObjects& missing, ReplicationService& replicas,
+                           ClusterFolders& folders)
     : state_(state),
       members_(members),
       queues_(members.queues()),
       missing_(missing),
       reconciler_(replicas.reconciler()),
       turns_(state.holdings().turns()),
-      rules_(state, members, missing),
+      folders_(folders),
+      rules_(state, members, missing, folders),
       staging_(state, nodes, members, replicas,
                [this](const ObjectId& id) { due_.push_back(id); }) {
   // The holder may not have a queue yet.
@@ -52,6 +54,19 @@ WriteService::WriteService(DirectoryState& state, NodeChannel& nodes, MemberServ
 WriteService::Write* WriteService::find(const ObjectId& id) {
   const auto found = writes_.empty() ? writes_.end() : writes_.find(id);
   return found == writes_.end() ? nullptr : &found->second;
+}
+
+bool WriteService::is_writing(const ObjectId& id, ScopeId scope) const {
+  const auto counts = [scope](const AttributesRef& put) {
+    return scope == kNoScope || put->scope == scope;
+  };
+  const Turns::Turn* const turn = turns_.find(id);
+  const auto write = writes_.find(id);
+  const auto line = waiting_.find(id);
+  const auto waits = [&](const Waiting& each) { return counts(each.claim.attributes); };
+  return (turn != nullptr && counts(turn->put.attributes)) ||
+         (write != writes_.end() && counts(write->second.claim.attributes)) ||
+         (line != waiting_.end() && std::ranges::any_of(line->second, waits));
 }
 
 // ---- messages -----------------------------------------------------------------------------------
@@ -270,12 +285,17 @@ WriteService::Verdict WriteService::begin(NodeId writer, Claim& claim) {
   if (Verdict verdict = rules_.judge(writer, claim, shown); verdict.kind != kGranted)
     return verdict;
   const Decisions& decisions = state_.decisions();
+  if (decisions.is_failing() && (folders_.folders().files().is_manifest(*claim.attributes) ||
+                                 (claim.is_staged() && Staging::needs_commit(claim.attributes)))) {
+    return {.kind = kNotStored};
+  }
+  const AttributesRef old = put_of(id, shown);
+  if (!is_prepared(writer, claim, old)) return {.kind = kStoring};
   if (claim.is_staged()) {
-    if (decisions.is_failing() && Staging::needs_commit(claim.attributes))
-      return {.kind = kNotStored};
     open(writer, std::move(claim), Write::Stage::kStaging).awaited = {writer};
     return {.kind = kStage};
   }
+  folders_.rules().on_passed(claim, old);
   if (!claim.needs_free_name()) {
     Parties parties = rules_.parties_of(writer, claim, {id, VersionClock::kObservedMax});
     if (parties.needs_store() && decisions.is_failing()) return {.kind = kNotStored};
@@ -297,9 +317,26 @@ WriteService::Verdict WriteService::begin(NodeId writer, Claim& claim) {
   return {};
 }
 
+// The attributes of the put that has the name, which may be missing.
+AttributesRef WriteService::put_of(const ObjectId& id, const Located& shown) {
+  if (!shown.copies.empty() || missing_.empty()) return shown.shape.attributes;
+  const MissingObjects::Entry* const missing = missing_.find(id);
+  return missing != nullptr ? missing->attributes : AttributesRef();
+}
+
+// False: the write must wait until the store has what the next leader would need to know of it.
+bool WriteService::is_prepared(NodeId writer, const Claim& claim, const AttributesRef& old) {
+  if (!claim.is_delete() && claim.attributes->name.empty() && old->name.empty()) return true;
+  const uint64_t change = folders_.folders().prepare(writer, claim, old);
+  if (state_.decisions().is_stored_or_failing(change)) return true;
+  storing_.emplace_back(claim.id, change);
+  return false;
+}
+
 WriteService::Write& WriteService::open(NodeId writer, Claim claim, Write::Stage stage) {
   const ObjectId id = claim.id;
   Write write{++last_number_, writer, std::move(claim), stage, state_.now_ns()};
+  write.old = put_of(id, state_.describe(id));
   write.holders = {writer};
   return writes_.insert_or_assign(id, std::move(write)).first->second;
 }
@@ -325,7 +362,7 @@ void WriteService::grant_short(NodeId writer, Claim& claim, Located before) {
 
 // Takes over the name's turn, if there is one. REQUIRES: the first in line is a decided write.
 void WriteService::resume(const ObjectId& id) {
-  std::deque<Waiting>& line = waiting_.at(id);
+  std::list<Waiting>& line = waiting_.at(id);
   const Version version = line.front().decided;
   Write& write = open(line.front().node, line.front().claim, Write::Stage::kDeciding);
   write.version = version;
@@ -342,11 +379,12 @@ void WriteService::resume(const ObjectId& id) {
   due_.push_back(id);
 }
 
-// A claim that must wait does not hold up those behind it, which may need less.
+// A claim that must wait does not hold up those behind it, which may need less. One that waits for
+// the store does, since they might store the opposite.
 void WriteService::serve(const ObjectId& id) {
   const auto found = waiting_.find(id);
   if (found == waiting_.end()) return;
-  std::deque<Waiting>& line = found->second;
+  std::list<Waiting>& line = found->second;
   if (line.front().decided != 0 && !find_rival(id)) return resume(id);
   for (auto each = line.begin(); each != line.end();) {
     turns_.begin_batch();
@@ -358,6 +396,7 @@ void WriteService::serve(const ObjectId& id) {
     if (!stays || verdict.kind != each->told.kind || verdict.node != each->told.node)
       queues_.tell(each->node, verdict);
     each->told = std::move(verdict);
+    if (each->told.kind == Verdict::Kind::kStoring) break;
     each = stays ? std::next(each) : line.erase(each);
   }
   if (line.empty()) waiting_.erase(found);
@@ -394,6 +433,8 @@ void WriteService::advance(Write& write) {
   if (write.stage == kDeciding) enter(write, kCommitting);
   const Decisions& decisions = state_.decisions();
   if (write.stage == kCommitting && decisions.is_stored(write.change)) enter(write, kRevoking);
+  // The folder may have become quiet while the write was waiting.
+  if (!is_prepared(write.writer, write.claim, write.old)) return;
   if (write.stage == kRevoking && !revoke(write)) return;
 
   const uint64_t noted = note_removal();
@@ -422,6 +463,7 @@ void WriteService::end_staging(Write& write) {
     return;
   }
   if (verdict->kind != Verdict::Kind::kGranted) return abort(write, verdict);
+  folders_.rules().on_passed(write.claim, write.old);
   write.holders = staging_.end(write.put(), false);
   enter(write, Write::Stage::kAsking);
   write.awaited = {write.writer};
@@ -535,11 +577,10 @@ NodeId WriteService::swapper_of(const Write& write) {
 }
 
 // Returns the store's change that must be durable before a put is removed. The next leader must
-// know who was absent. It must also know of each node on which a put or removal of a folder may
-// have left its mark, or nothing would tell it that the folder is incomplete.
+// know who was absent, and which gaps have ended.
 uint64_t WriteService::note_removal() {
   members_.note_delete();
-  return std::max(members_.absence_change(), members_.folders().last_addition());
+  return std::max(members_.absence_change(), folders_.folders().gap_change());
 }
 
 // Returns the number of the last sync.
@@ -675,7 +716,7 @@ void WriteService::leave(NodeId node, Write& write) {
 void WriteService::note_unreported_turns(NodeId node) {
   const Members::Entry* const member = state_.members().find(node);
   if (member == nullptr || !turns_.has_any_of(node)) return;
-  Unreported& unreported = unreported_.try_emplace(node, member->life).first->second;
+  Unreported& unreported = unreported_.try_emplace(node, member->record.life).first->second;
   unreported.has_turns = true;
   for (const ObjectId& id : turns_.ids_of(node)) {
     const Turns::Turn turn = *turns_.find(id);
@@ -701,7 +742,7 @@ bool WriteService::settle(NodeId node, Unreported& unreported) {
   const bool has_listed = state_.members().has_listed(node);
   if (has_listed) {
     // A node that has not crashed has listed every put that it has made.
-    if (member->life != unreported.life) unreported.puts.clear();
+    if (member->record.life != unreported.life) unreported.puts.clear();
     for (const ObjectId& id : unreported.puts) missing_.forget_unreported(id, node);
     for (const Tombstone& each : unreported.deletes) {
       if (!state_.holdings().has_put(each.id)) state_.tell_of_delete(each);

@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -36,13 +37,15 @@ namespace obj::directory {
 class WriteService : public DirectoryService {
  public:
   WriteService(DirectoryState& state, NodeChannel& nodes, MemberService& members,
-               MissingObjects& missing, ReplicationService& replicas);
+               MissingObjects& missing, ReplicationService& replicas, ClusterFolders& folders);
 
   // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
   // These two are described in MemberService::Events.
   void on_hello(NodeId node) { staging_.on_hello(node); }
   void on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied);
+  // As that of FolderHost.
+  [[nodiscard]] bool is_writing(const ObjectId& id, ScopeId scope) const;
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_epoch() override;
@@ -87,6 +90,7 @@ class WriteService : public DirectoryService {
     Stage stage;
     uint64_t moved_ns;      // when it entered its stage
     Version version = 0;    // 0: its writer has not named one
+    AttributesRef old{};    // of the put that it removes
     Nodes holders{};        // that will get its grant
     Nodes awaited{};        // that owe an answer in this stage
     Nodes revoked{};        // that were sent a revoke
@@ -120,6 +124,8 @@ class WriteService : public DirectoryService {
 
   [[nodiscard]] std::optional<Verdict> find_rival(const ObjectId& id) const;
   Verdict begin(NodeId writer, Claim& claim);
+  AttributesRef put_of(const ObjectId& id, const Located& shown);
+  bool is_prepared(NodeId writer, const Claim& claim, const AttributesRef& old);
   Write& open(NodeId writer, Claim claim, Write::Stage stage);
   void grant_short(NodeId writer, Claim& claim, Located before);
   void resume(const ObjectId& id);
@@ -154,10 +160,11 @@ class WriteService : public DirectoryService {
   MissingObjects& missing_;
   replication::Reconciler& reconciler_;
   Turns& turns_;
+  ClusterFolders& folders_;
   WriteRules rules_;
   Staging staging_;
 
-  ByName<std::deque<Waiting>> waiting_{16, SeededIdHash::random()};  // none is empty
+  ByName<std::list<Waiting>> waiting_{16, SeededIdHash::random()};  // none is empty
   ByName<Write> writes_{16, SeededIdHash::random()};
   std::vector<ObjectId> due_;  // their write may advance, or their next claim be served
   std::deque<std::pair<ObjectId, uint64_t>> storing_;  // with the change that a write waits for

@@ -1,27 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists and deletes objects by name. Ctrl-C takes effect between two pages."""
 import dataclasses
-import enum
 import logging
 import operator
 from collections.abc import AsyncIterator, Iterator
 
 from objd._core import Client, Id, Pages, gap_text
-from objd._errors import Error, LostError, UnavailableError
+from objd._errors import UnavailableError
+from objd._moved import has_grown
 
 _log = logging.getLogger("objd")
 
 
-class Gap(enum.IntFlag):
-    """Why a listing is incomplete: the OBJ_GAP_ bits of obj.h."""
-
-    MISSING = 1
-    UNKNOWN = 2
-    UNFLUSHED = 4
-    AWAY = 8
-    CRASH = 16
-
-
+@has_grown
 @dataclasses.dataclass(frozen=True, slots=True)
 class Entry:
     """An object, with the options of its put; or a common prefix of names.
@@ -34,7 +25,8 @@ class Entry:
 
     `==` ignores the `version` of the put and the `owner`, which is a user id or None. The options
     are `keep`, `cache`, `scope`, `replicas`, `durable` and `ttl`, which is the time that is left.
-    `exclusive` is true of every object.
+    `exclusive` is true of every object. `mode` is a file's type and permissions, as in `os.stat()`,
+    or 0.
     """
 
     id: Id
@@ -52,14 +44,15 @@ class Entry:
     version: int = dataclasses.field(default=0, compare=False)  # of its put
     is_prefix: bool = False
     owner: int | None = dataclasses.field(default=None, compare=False)  # a user id
+    mode: int = dataclasses.field(default=0, compare=False)  # as in os.stat(); 0: none
 
 
 class Listing:
     """One pass over a list. It belongs to one thread at a time."""
 
     def __init__(self, client: Client, prefix: str | None, cluster: bool, after: str | None,
-                 delimiter: str | None, partial: bool, warns: bool = True) -> None:
-        """A gap raises, or with `partial` is logged. Without `warns`, the caller reads `gaps`."""
+                 delimiter: str | None, partial: bool) -> None:
+        """A page that may lack objects raises, or with `partial` is logged."""
         if delimiter == "":
             raise ValueError("the delimiter is empty: pass None for a list without one")
         self._pages = Pages(client, "" if prefix is None and after is not None else prefix, after,
@@ -67,11 +60,7 @@ class Listing:
         self._prefix = prefix
         self._cluster = cluster
         self._partial = partial
-        self._warns = warns
-
-    @property
-    def gaps(self) -> Gap:
-        return Gap(self._pages.gaps)
+        self._warns = True
 
     def take(self, limit: int | None) -> list[Entry]:
         """Returns the first `limit` entries, or all."""
@@ -97,7 +86,7 @@ class Listing:
     def _page(self, limit: int | None = None) -> list[Entry]:
         page = self._pages.list_next(self._cluster, limit)
         if self._pages.gaps and not self._partial:
-            raise error_of_gaps(self.gaps, self._prefix)
+            raise UnavailableError(with_advice(gap_text(self._pages.gaps)), self._prefix)
         if self._pages.gaps and self._warns:
             self._warns = False
             _log.warning("the list of %r may be incomplete: %s", self._prefix or "",
@@ -107,12 +96,6 @@ class Listing:
 
 def is_gone(entry: Entry) -> bool:
     return entry.state in ("missing", "lost")
-
-
-def error_of_gaps(gaps: Gap, prefix: str | None) -> Error:
-    """Only the gap of a crash does not end by waiting."""
-    kind = LostError if Gap.CRASH in gaps else UnavailableError
-    return kind(with_advice(gap_text(gaps)), prefix)
 
 
 def with_advice(why: str) -> str:
@@ -144,7 +127,7 @@ def delete_prefix(client: Client, prefix: str, force: bool, partial: bool) -> in
 
 
 def check_deleted(pages: Pages, prefix: str, partial: bool) -> None:
-    if gaps := Gap(pages.gaps) & ~Gap.CRASH:  # what a crash has taken needs no delete
+    if gaps := pages.gaps:
         if not partial:
-            raise error_of_gaps(gaps, prefix)
+            raise UnavailableError(with_advice(gap_text(gaps)), prefix)
         _log.warning("objects of %r may stay: %s", prefix, gap_text(gaps))

@@ -12,7 +12,6 @@ import itertools
 import pickle
 import struct
 import sys
-import warnings
 from typing import Any
 
 from objd import _tensors
@@ -23,9 +22,6 @@ from objd._values import _arrays, _arrow, _pointers
 Part = bytes | bytearray | memoryview | DeviceBytes
 
 _MAGIC = b"\x93objdpy\0"
-# The manifest of a file that is stored in parts begins with this; see _files.py.
-FILE_MAGIC = b"\x93objdfs\0"
-_MANIFEST_BYTES = 32
 _HEADER = struct.Struct("<8s16sII")  # magic, id, kind, number of sizes that follow
 DESCRIPTION = 24  # where the metadata goes on after the id
 _SIZE_BYTES = 8
@@ -81,12 +77,8 @@ def decode(pin: Pin, writable: bool = False, copy: bool = False, device: Any = N
         header = bytes(_HEADER.size)
     magic, object_id, kind, count = _HEADER.unpack(header)
     if magic != _MAGIC or object_id != bytes(pin.id):
-        view = (aligned_copy(pin.view()) if copy else pin.private(sys.maxsize) if writable
+        return (aligned_copy(pin.view()) if copy else pin.private(sys.maxsize) if writable
                 else pin.view())
-        if len(view) == _MANIFEST_BYTES and view[:len(FILE_MAGIC)] == FILE_MAGIC:
-            warnings.warn("this object is only the manifest of a large file: read the file through "
-                          "objd.fsspec", RuntimeWarning, stacklevel=3)
-        return view
     data = memoryview(pin)  # type: ignore[arg-type]
     if kind == _BYTES:
         return bytes_of(data)

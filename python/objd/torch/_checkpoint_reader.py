@@ -70,7 +70,10 @@ class CheckpointReader(dcp.StorageReader):
 
     def exists(self) -> bool:
         """Returns whether there is a checkpoint to load. Raises if it is lost or out of reach."""
-        return self._saves.find(self._choose) is not None
+        if self._saves.find(self._choose) is not None:
+            return True
+        self._saves.check_absence()
+        return False
 
     def checkpoints(self) -> list[Checkpoint]:
         """Returns a Checkpoint for each save, the newest first, so an index is a `back`."""

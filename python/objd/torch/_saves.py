@@ -22,6 +22,7 @@ import json
 import logging
 import os
 import re
+import shlex
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator
@@ -32,6 +33,7 @@ from objd._calls import _updates
 from objd._errors import (
     DamagedError, Error, ExistsError, LostError, NotFoundError, StoreFullError, TimedOutError,
     UnavailableError)
+from objd._files import Files
 from objd._reads import _lookup
 from objd._reads._listing import Entry, is_gone
 from objd._replicas import Replicas
@@ -241,6 +243,15 @@ class Saves:
             if member is not None:
                 member._close_scope(save.scope)
         return None
+
+    def check_absence(self) -> None:
+        """Raises if a crash may have taken the record, which then only looks never written."""
+        try:
+            Files(self.store, timeout=self.timeout).find(self.record_key())
+        except LostError:
+            command = shlex.join(["objctl", "rm", "--prefix", self.name + "/"])
+            raise LostError("its checkpoints may have been lost in a crash or restart: to begin "
+                            f"afresh, run `{command}`", self.name) from None
 
     def check(self, save: Save) -> None:
         """Raises if the checkpoint is lost or out of reach."""

@@ -3,9 +3,9 @@
 import json
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
-from objd._files import Files, Version, _part
+from objd._files import File, Files, stale
 from objd.torch import _safetensors
 from objd.torch._tensor_reads import Shard, Span, Stored
 
@@ -15,27 +15,42 @@ _HEADER_BYTES_MAX = 100_000_000  # as the format says
 _MALFORMED = ValueError, TypeError, KeyError, AttributeError
 
 
-def describe(files: Files, folder: str) -> tuple[list[Version], dict[str, Stored]]:
+def describe(files: Files, folder: str) -> tuple[list[File], dict[str, Stored]]:
     """Returns the files that hold the weights, and their tensors in the order of their bytes."""
-    before = None
+    def list_versions() -> dict[str, int]:
+        return {str(entry.name): entry.version for entry in files.entries(folder + "/")}
+
+    def need(name: str) -> File:
+        """No listing has a file that was put by its id."""
+        file = files.need(name)
+        if listed.get(name, 0) != (file.entry.version if file.entry.name else 0):
+            raise stale(name)
+        return file
+
+    listed = list_versions()
     while True:
-        listed = {str(entry.name): entry.version for entry in files.folders.finished(folder + "/")}
-        versions, tensors = _describe(files, folder, listed)
-        # A put has begun since the listing if a file differs. No listing has a file put by its id.
-        if listed == before or all(listed.get(file.name) == file.number for file in versions):
-            return versions, tensors
-        before = listed
+        try:
+            return _describe(files, folder, listed, need)
+        except (OSError, ValueError):  # a put may have begun since the listing
+            before, listed = listed, list_versions()
+            if listed == before:
+                raise
 
 
-def _describe(files: Files, folder: str,
-              listed: Iterable[str]) -> tuple[list[Version], dict[str, Stored]]:
-    index = _read_index(files, f"{folder}/{_INDEX}")
-    versions: list[Version] = []
+def _describe(files: Files, folder: str, listed: dict[str, int],
+              need: Callable[[str], File]) -> tuple[list[File], dict[str, Stored]]:
+    try:
+        index = _read_index(files, need(f"{folder}/{_INDEX}"))
+    except FileNotFoundError:
+        if f"{folder}/{_INDEX}" in listed:
+            raise
+        index = {}
+    versions: list[File] = []
     tensors: dict[str, Stored] = {}
     for file_name in sorted(set(index.values()) or _weights_among(listed, folder)):
         path = f"{folder}/{file_name}"
         try:
-            versions.append(files.need(path))
+            versions.append(need(path))
         except FileNotFoundError:
             raise FileNotFoundError(f"the store has no file {path!r}: check the folder's name, "
                                     "or put it with `objctl put`") from None
@@ -52,11 +67,8 @@ def _describe(files: Files, folder: str,
     return versions, tensors
 
 
-def _read_index(files: Files, name: str) -> dict[str, str]:
-    try:
-        text = files.read_newest(name, None, None)
-    except FileNotFoundError:
-        return {}
+def _read_index(files: Files, file: File) -> dict[str, str]:
+    name, text = file.name, files.read(file, None, None)
     try:
         return {tensor: str(file) for tensor, file in json.loads(text)["weight_map"].items()}
     except _MALFORMED as error:
@@ -74,7 +86,7 @@ def _weights_among(listed: Iterable[str], folder: str) -> set[str]:
     return names or {"model.safetensors"}
 
 
-def _read_header(files: Files, file: Version) -> dict[str, Stored]:
+def _read_header(files: Files, file: File) -> dict[str, Stored]:
     start = _LENGTH_BYTES + int.from_bytes(files.read(file, 0, _LENGTH_BYTES), "little")
     text = files.read(file, _LENGTH_BYTES, start) if start <= _HEADER_BYTES_MAX else b""
     tensors = {}
@@ -84,7 +96,7 @@ def _read_header(files: Files, file: Version) -> dict[str, Stored]:
         for name, each in sorted(header.items(), key=lambda item: int(item[1]["data_offsets"][0])):
             dtype, shape = _safetensors.from_header(name, each)
             begin, end = (start + int(offset) for offset in each["data_offsets"])
-            if (min(shape, default=0) < 0 or not start <= begin <= end <= file.size
+            if (min(shape, default=0) < 0 or not start <= begin <= end <= file.entry.size
                     or end - begin != math.prod(shape) * dtype.itemsize):
                 raise ValueError(f"the bytes of {name!r} do not fit its shape or the file")
             shards = [Shard((), _spans(file, begin, end))] if begin < end else []
@@ -95,13 +107,13 @@ def _read_header(files: Files, file: Version) -> dict[str, Stored]:
     return tensors
 
 
-def _spans(file: Version, begin: int, end: int) -> list[Span]:
-    if not file.scope:
-        return [Span(file.name, begin, end - begin, file.number)]
+def _spans(file: File, begin: int, end: int) -> list[Span]:
+    if not (part_size := file.item.part_size):
+        return [Span(file.name, begin, end - begin, file.entry.version)]
     spans = []
     while begin < end:
-        number, offset = divmod(begin, file.part_size)
-        size = min(end - begin, file.part_size - offset)
-        spans.append(Span(_part(file.scope, number), offset, size))
+        number, offset = divmod(begin, part_size)
+        size = min(end - begin, part_size - offset)
+        spans.append(Span(file.item.part(number), offset, size))
         begin += size
     return spans

@@ -72,6 +72,6 @@ class Source:
             folder = stored.resolve(self.folder.removeprefix("objd://").strip("/"))
             files, tensors = _model_folder.describe(stored, folder)
             title = f"the folder {folder!r}"
-            version = repr([(file.name, file.number, file.size) for file in files])
+            version = repr([(file.name, file.entry.version, file.entry.size) for file in files])
         identity = hashlib.sha256(repr((version, self.prefix)).encode()).hexdigest()[:32]
         return Weights(title, identity, _tensor_reads.select(tensors, self.prefix))

@@ -80,7 +80,7 @@ TEST(Handshake, golden_frames_of_release_0_5_are_refused_with_both_releases_and_
                                   "00000000000000000000000000000000"));
   ASSERT_TRUE(refusal.outcome == Outcome::kRefused && refusal.reply);
   EXPECT_EQ(static_cast<int>(refusal.reply->kind), 5);
-  EXPECT_EQ(to_hex(refusal.reply->payload), "4f4a46425a020100");
+  EXPECT_EQ(to_hex(refusal.reply->payload), "4f4a46425b020100");
   const auto refused = pair.dialler.on_frame(FrameKind{5}, from_hex("4f4a464206000100"));
   for (const Error& why : {refusal.why, refused.why}) {
     EXPECT_EQ(why.code, ErrorCode::kVersion);
@@ -93,9 +93,9 @@ TEST(Handshake, golden_hellos) {
   pair.shake();
   EXPECT_EQ(static_cast<int>(pair.dialler.hello().kind), 1);
   EXPECT_EQ(to_hex(pair.dialler.hello().payload),
-            "4f4a46425a02020101000000000000000a00000000000000");
+            "4f4a46425b02020101000000000000000a00000000000000");
   EXPECT_EQ(to_hex(pair.listener.hello().payload),
-            "4f4a46425a02020102000000000000001400000000000000");
+            "4f4a46425b02020102000000000000001400000000000000");
 }
 
 TEST(Handshake, a_service_that_is_not_offered_is_refused) {

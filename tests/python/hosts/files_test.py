@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """objd:// under fsspec's own suite, the races that it misses, parts, and the hosts by URL."""
+import asyncio
 import contextlib
 import datetime
 import errno
 import gc
 import gzip
-import itertools
 import os
 import pathlib
 import pickle
 import random
 import re
+import signal
 import subprocess
 import sys
 
@@ -25,7 +26,7 @@ from fsspec.tests import abstract
 
 import objd
 import support
-from leftovers import parts, scopes
+from leftovers import await_parts, parts, scopes
 from objd.fsspec import FileSystem
 from support import DEADLINE, MIB, Background, private_nodes, wait_until
 
@@ -79,6 +80,7 @@ def test_any_write_and_any_read_agree_with_bytes(node, size):
     fs.rm("f")
     assert fs.cat("g") == data + b"more"
     fs.rm_file("g")
+    await_parts(node)
     assert node.list() == []
 
 
@@ -95,7 +97,8 @@ def test_an_overwrite_leaves_no_gap_and_no_parts(nodes):
             assert fs.isfile("d/f") and fs.ls("d", detail=False) == ["d/f"]
     assert [each.result() for each in writers] == [[None] * 60] * 2
     assert 1 < len(seen) and seen <= set(values)
-    assert near.cat("d/f") == far.cat("d/f") == values[-1] and not parts(nodes[0])
+    assert near.cat("d/f") == far.cat("d/f") == values[-1]
+    await_parts(nodes[0])
 
 
 @SIZES
@@ -148,11 +151,10 @@ def test_a_rename_moves_only_the_manifest(store):
     fs.pipe({"a/big.tmp": data, "a/sub/small": b"x"})
     before = parts(store)
     fs.pipe_file("a/big", bytes(2 * MIB))
-    with fs.open("a/big.tmp") as file:
-        fs.mv("a/big.tmp", "a/big")
-        fs.mkdir("a/empty")
-        fs.mv("a", "b")
-        assert file.read() == data
+    fs.mv("a/big.tmp", "a/big")
+    fs.mkdir("a/empty")
+    fs.mv("a", "b")
+    await_parts(store, len(before))
     assert fs.find("", withdirs=True) == ["b", "b/big", "b/empty", "b/sub", "b/sub/small"]
     assert parts(store) == before and fs.cat("b/big") == data
     fs.mv("b/big", "objd://b/big")
@@ -163,136 +165,85 @@ def test_a_rename_moves_only_the_manifest(store):
         fs.mv("b/big", "x" * 2000)
     assert fs.cat("b/big") == data
     fs.rm("b", recursive=True)
+    await_parts(store)
     assert store.list() == []
 
 
-@pytest.mark.parametrize("size, step",
-                         [(PART, 1), (PART, 2), *((3 * PART, n) for n in range(1, 5))])
-def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, monkeypatch, size, step):
+@SIZES
+def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, size):
     near, far = map(files_of, nodes)
     old, new = b"a" * size, b"b" * size
-    near.pipe_file("d/source", old)
-    put, puts = objd.Store.put, itertools.count(1)
-
-    def overwrite_and_put(*arguments, **options):
-        if next(puts) == step:
-            far.pipe_file("d/source", new)
-        put(*arguments, **options)
-
-    monkeypatch.setattr(objd.Store, "put", overwrite_and_put)
-    near.mv("d/source", "d/target")
-    assert near.cat("d/*") in ({"d/source": new, "d/target": old}, {"d/target": new})
-    near.rm("d", recursive=True)
-    assert not parts(nodes[0])
+    for _ in range(40):
+        near.pipe_file("d/source", old)
+        rename = Background(lambda: near.mv("d/source", "d/target"))
+        far.pipe_file("d/source", new)
+        assert rename.result() is None
+        assert near.cat("d/*") in ({"d/source": new, "d/target": old}, {"d/target": new})
+        near.rm("d", recursive=True)
+    await_parts(nodes[0])
 
 
-@pytest.mark.parametrize("step", [1, 2, 3, 4])
-def test_a_killed_rename_leaves_a_whole_target_also_without_its_source(store, step):
-    source = """
-        import itertools, os, sys, objd.fsspec
-        put, puts = objd.Store.put, itertools.count(1)
-        def put_and_die(*arguments, **options):
-            put(*arguments, **options)
-            if next(puts) == int(sys.argv[2]):
-                os._exit(7)
-        objd.Store.put = put_and_die
-        objd.fsspec.FileSystem(sys.argv[1]).mv("source", "target")
-    """
-    fs, old, new = files_of(store), b"a" * 3 * PART, b"b" * 3 * PART
-    fs.pipe({"source": new, "target": old})
-    with support.script(source, store.socket, str(step)) as process:
-        assert process.wait(DEADLINE) == 7
-    if step < 4:
-        assert fs.cat("source") == new
-        fs.rm("source")
-    assert fs.cat("*") == {"target": old if step < 3 else new}
+@SIZES
+def test_a_rename_and_a_replace_keep_replicas_and_metadata(nodes, size, tmp_path):
+    plain = files_of(nodes[0])
+    files_of(nodes[0], replicas=2).pipe_file("a", bytes(size))
+    plain.mv("a", "b")
+    plain.pipe_file("b", bytes(size + 1))
+    with plain.open("b", "ab") as file:
+        file.write(b"more")
+    wait_until(lambda: {each.replicas for each in nodes[0].list()} == {2})
+    (tmp_path / "f").write_bytes(b"x")
+    support.objctl(nodes[0], "put", tmp_path / "f", "--name", "c", "--metadata", "m", "--ttl", "99")
+    plain.mv("c", "d")
+    assert support.objctl(nodes[1], "get", "name:d", "--metadata") == b"m"
+    assert nodes[0].describe("d").ttl <= 99
 
 
-CHANGES = {
-    "create": lambda fs: fs.pipe_file("c", b"n" * 2 * PART),
-    "overwrite": lambda fs: fs.pipe_file("a", b"n" * 2 * PART),
-    "shrink": lambda fs: fs.pipe_file("a", b"n"),
-    "rename": lambda fs: fs.mv("a", "b"),
-    "remove": lambda fs: fs.rm_file("a")}
+CHANGES = [lambda fs: fs.pipe_file("a", b"a" * 2 * PART), lambda fs: fs.pipe_file("a", b"n"),
+           lambda fs: fs.pipe_file("b", b"b" * 2 * PART), lambda fs: fs.mv("a", "b"),
+           lambda fs: fs.mv("b", "a"), lambda fs: fs.rm_file("a")]
 
 
-def interrupt_at(step, action):
-    """Returns what to patch so that `action` precedes that call of those that change the store."""
-    calls = itertools.count(1)
-
-    def wrap(call):
-        def wrapped(*arguments, **options):
-            if next(calls) == step:
-                action()
-            return call(*arguments, **options)
-        return wrapped
-
-    return {name: wrap(getattr(objd.Store, name))
-            for name in ("put", "put_buffers", "delete", "_open_scope", "_end_scope")}
+def change_files(fs, seed, count):
+    choose = random.Random(seed)
+    for _ in range(count):
+        with contextlib.suppress(FileNotFoundError):
+            choose.choice(CHANGES)(fs)
 
 
 def assert_only_files_have_parts(fs, store):
-    """It renames them first, which a stale intent must survive."""
     found = fs.cat(names) if (names := fs.find("")) else {}
-    assert all(data in (b"n", *(each * 2 * PART for each in (b"a", b"b", b"n", b"w")))
-               for data in found.values())
-    for name in found:
-        fs.mv(name, name + ".moved")
-
-    def is_swept():
-        fs.pipe_file("next", bytes(2 * PART))
-        fs.rm_file("next")
-        return not store.list(".objd")
-
-    wait_until(is_swept)
-    for name, data in found.items():
-        assert fs.cat(name + ".moved") == data
-        fs.rm_file(name + ".moved")
+    assert set(found.values()) <= {b"n", b"a" * 2 * PART, b"b" * 2 * PART}
+    for name, data in found.items():  # two names may share their parts
+        assert fs.cat(name) == data
+        fs.rm_file(name)
     wait_until(lambda: store.list() == [])
 
 
-@pytest.mark.parametrize("change", CHANGES)
-def test_a_process_that_dies_at_any_step_leaves_no_parts(store, change):
-    fs = files_of(store, grace=0)
-    for step in itertools.count(1):
-        fs.pipe({"a": b"a" * 2 * PART, "b": b"b" * 2 * PART})
+def test_a_process_that_dies_at_any_moment_leaves_whole_files_and_no_other_parts(node):
+    fs = files_of(node, grace=0)
+    for seed in range(40):
         if (child := os.fork()) == 0:
             try:
-                for name, call in interrupt_at(step, lambda: os._exit(7)).items():
-                    setattr(objd.Store, name, call)
-                CHANGES[change](fs)
-                os._exit(0)
+                signal.signal(signal.SIGALRM, signal.SIG_DFL)
+                change_files(fs, seed, 3)
+                signal.setitimer(signal.ITIMER_REAL, (seed + 1) / 4000)
+                change_files(fs, -seed, 10**6)
             finally:
                 os._exit(1)
-        code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-        assert_only_files_have_parts(fs, store)
-        if code != 7:
-            break
-    assert code == 0 and step > 3
+        assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == -signal.SIGALRM
+        wait_until(lambda: not support.status(node)["waiting"]["creates"])
+        with contextlib.suppress(FileNotFoundError):  # its last call may still take effect
+            assert_only_files_have_parts(fs, node)
+    assert_only_files_have_parts(fs, node)
 
 
-@pytest.mark.parametrize("change", CHANGES)
-@pytest.mark.parametrize("rival", ["overwrite", "rename"])
-def test_a_rival_at_any_step_leaves_whole_files_and_no_other_parts(nodes, change, rival):
-    near, far = map(files_of, nodes)
-
-    def compete():
-        steps.append(step)
-        far.pipe_file("a" if rival == "overwrite" else "w", b"w" * 2 * PART)
-        if rival == "rename" and far.exists("a"):
-            far.mv("a", "w")
-
-    steps = []
-    for step in itertools.count(1):
-        near.pipe({"a": b"a" * 2 * PART, "b": b"b" * 2 * PART})
-        with pytest.MonkeyPatch.context() as patch, contextlib.suppress(FileNotFoundError):
-            for name, call in interrupt_at(step, compete).items():
-                patch.setattr(objd.Store, name, call)
-            CHANGES[change](near)
-        assert_only_files_have_parts(near, nodes[0])
-        if step not in steps:
-            break
-    assert step > 3
+def test_rivals_leave_whole_files_and_no_other_parts(nodes):
+    for seed in range(8):
+        rivals = [Background(lambda fs=files_of(each), seed=seed + 100 * number:
+                             change_files(fs, seed, 25)) for number, each in enumerate(nodes)]
+        assert [each.result() for each in rivals] == [None, None]
+        assert_only_files_have_parts(files_of(nodes[0]), nodes[0])
 
 
 def test_a_failed_write_leaves_the_old_file_and_no_parts(store):
@@ -440,11 +391,60 @@ def test_one_name_is_never_a_file_and_a_directory(node):
     assert abs(datetime.datetime.now(datetime.timezone.utc) - fs.created("g")).seconds < 600
 
 
-def test_a_get_of_a_manifest_says_what_it_is(store):
-    files_of(store).pipe({"large": bytes(2 * PART), "small": bytes(32)})
-    with pytest.warns(RuntimeWarning, match="manifest") as warned:
-        store.get_many(["large", "small"])
-    assert len(warned) == 1
+def test_no_call_shows_the_manifest_of_a_file_in_parts(nodes):
+    data = random.randbytes(2 * PART + 5)
+    files_of(nodes[0]).pipe({"large": data, "small": data[:32]})
+    for store in nodes:
+        for call in store.get, store.get_buffer, lambda key: store.get_many(["small", key]):
+            with pytest.raises(objd.TooLargeError, match="file in parts"):
+                call("large")
+        assert store.read("large") == data and store.read("small") == data[:32]
+        wanted = [("large", 0, 4), ("small", 9, 4), ("large", PART - 2, 4), ("large", -3, None)]
+        assert (store.read_ranges(wanted, clip=True)
+                == asyncio.run(store.aio.read_ranges(wanted, clip=True))
+                == [data[:4], data[9:13], data[PART - 2:PART + 2], data[-3:]])
+        with pytest.raises(objd.RangeError):
+            store.read_range("large", len(data), 1)
+        with pytest.raises(objd.ExistsError):
+            store.read_range("large", 0, 1, if_version=1)
+        assert [each.size for each in store.lookup(["large", "small"])] == [len(data), 32]
+        assert store.describe("large").size == store.list("large")[0].size == len(data)
+    for command in ["pin", "--owner", "me"], ["push", "--node", "1"]:
+        done = subprocess.run(["objctl", "--socket", nodes[0].socket, command[0], "name:large",
+                               *command[1:]], capture_output=True, text=True)
+        assert "file in parts" in done.stderr, done.stderr
+
+
+def test_a_file_of_known_size_is_one_object_up_to_half_of_the_arena(store, tmp_path):
+    fs, half = FileSystem(store), support.status(store)["arena"]["capacity_bytes"] // 2
+    (tmp_path / "f").write_bytes(bytes(9 * MIB))
+    for write in (lambda: fs.pipe_file("f", bytes(9 * MIB)), lambda: fs.put(tmp_path / "f", "f"),
+                  lambda: fs.cp("f", "g")):
+        write()
+        assert not parts(store) and len(store.get_buffer("f")) == 9 * MIB
+    fs.rm(["f", "g"])
+    fs.pipe_file("f", bytes(half + 1))
+    assert parts(store) and fs.size("f") == half + 1
+
+
+def test_a_close_that_discards_raises_and_a_clean_exit_stores(store):
+    fs = FileSystem(store)
+    for mode, data in ("wb", b"x"), ("w", "x"):
+        file = fs.open("f", mode)
+        file.write(data)
+        try:
+            raise KeyError
+        except KeyError:
+            with pytest.raises(OSError, match="not written"):
+                file.close()
+        with pytest.raises(KeyError):  # the cause is not hidden
+            write_half(fs.open("f", mode), data, KeyError)
+        with pytest.raises(SystemExit):
+            write_half(fs.open("f", mode), data, SystemExit(1))
+        assert not fs.exists("f")
+        with pytest.raises(SystemExit):
+            write_half(fs.open(mode, mode), data, SystemExit(0))
+        assert fs.cat(mode) == b"x"
 
 
 def test_a_killed_writer_leaves_its_finished_files_and_no_other_parts(store, monkeypatch):
@@ -545,11 +545,11 @@ def test_no_listing_omits_the_files_of_a_silent_node(tmp_path):
             assert fs.isdir("far") and not fs.exists("near/other")
             assert fs.glob("near/*") == ["near/file"] and fs.glob("both/ne*r") == ["both/near"]
             assert files_of(first, partial=True).find("both") == ["both/near", "both/new"]
-            fs.rm("far", recursive=True)
             assert fs.isdir("both") and patient.cat("both/near") == b"1"
             listing = Background(lambda: patient.find("both"))
             listing.wait_until_blocked()
         assert listing.result() == ["both/far", "both/near", "both/new"]
+        patient.rm("far", recursive=True)
         wait_until(lambda: not parts(second))
 
 
@@ -594,6 +594,7 @@ def test_lost_files_stay_in_listings_and_fail_the_read_of_their_folder(tmp_path)
         fs.pipe("d/near", b"1")
         files_of(second).pipe({"d/far": b"2", "d/gone": b"3", "d/sub/large": bytes(3 * PART),
                                "d/sub/small": b"4"})
+        assert len(first.list("d/")) == 5  # the leader has heard of all
         with support.stopped(second):
             wait_until(lambda: not first.list("d/far")[0].copies)
             assert fs.find("d") == ["d/far", "d/gone", "d/near", "d/sub/large", "d/sub/small"]
@@ -655,7 +656,7 @@ def test_a_small_file_is_read_without_its_description(nodes, monkeypatch):
         reader.cat_file("unsealed")
     writer.pipe_file("small", b"abcdef")
     monkeypatch.setattr("objd._files._PROBE_SECONDS", DEADLINE)
-    monkeypatch.delattr(objd.Store, "describe")
+    monkeypatch.delattr("objd._core.FileItem")
     assert (reader.cat_file("small"), reader.cat_file("small", -4, -1)) == (b"abcdef", b"cde")
 
 

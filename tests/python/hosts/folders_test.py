@@ -2,6 +2,7 @@
 """`objctl put` and `get` of folders, in exchange with objd:// and against real daemons."""
 import json
 import os
+import pathlib
 import signal
 import subprocess
 
@@ -77,22 +78,60 @@ def test_each_file_has_the_options(nodes):
     assert "no version" in refusal(nodes[0], "put", "m", "--if-version", "1")
 
 
-def test_a_put_follows_links(store):
+def test_a_put_follows_links_to_files_and_stores_the_others(store):
     write(".", {"blobs/1": b"1", "m": None})
-    for name, target in {"file": "../blobs/1", "one": "../blobs", "two": "../blobs"}.items():
+    os.mkfifo("fifo")
+    links = {"folder": "../blobs", "loop": ".", "self": "self", "gone": "/gone", "pipe": "../fifo"}
+    for name, target in (links | {"file": "../blobs/1"}).items():
         os.symlink(target, f"m/{name}")
     objctl(store, "put", "m")
-    objctl(store, "get", "name:m", "out")
-    assert read("out") == {"file": b"1", "one/1": b"1", "two/1": b"1"}
+    for _ in range(2):
+        objctl(store, "get", "name:m", "out")
+        assert {name: os.readlink(f"out/{name}") for name in links} == links
+        assert not os.path.islink("out/file") and pathlib.Path("out/file").read_bytes() == b"1"
+    assert files_of(store).info("m/folder")["islink"]
 
 
-@pytest.mark.parametrize("target, cause", [(".", "loop"), ("z", "symbolic links"),
-                                           ("gone", "No such file"), ("../fifo", "pipe")])
-def test_what_is_no_file_stops_a_put(store, target, cause):
-    os.mkfifo("fifo")
-    os.symlink(target, write("m", MODEL) + "/z")
+def test_a_pipe_stops_a_put(store):
+    os.mkfifo(write("m", MODEL) + "/z")
     told = refusal(store, "put", "m")
-    assert "m/z" in told and cause in told and not names(store)
+    assert "m/z" in told and "pipe" in told and not names(store)
+
+
+def test_no_copy_is_more_public_than_its_original(store):
+    write("m", {"open": b"", "token": b"", "run": b"", "fixed": b"", "private/open": b""})
+    for name, mode in {".": 0o755, "open": 0o666, "token": 0o600, "run": 0o755, "fixed": 0o444,
+                       "private/open": 0o644, "private": 0o700}.items():
+        os.chmod(f"m/{name}", mode)
+    objctl(store, "put", "m")
+    objctl(store, "put", "m/token", "--name", "single")
+    os.chmod(write("old", {"token": b""}) + "/token", 0o644)
+    for target in "new", "old", "old":
+        objctl(store, "get", "name:m", target, umask=0o022)
+        objctl(store, "get", "name:single", "single", umask=0o022)
+        assert [os.stat(f"{target}/{name}").st_mode & 0o777
+                for name in ("open", "token", "run", "fixed", "private/open", "../single")] \
+            == [0o644, 0o600, 0o755, 0o444, 0o600, 0o600]
+
+
+def test_a_get_refuses_deletes_or_keeps_the_other_files_of_its_target(store):
+    objctl(store, "put", write("m", stored := {"a": b"a", "d/b": b"b"}))
+    write("out", old := {"a": b"old", "d/mine": b"mine", "e/f": b"f"})
+    assert "--merge" in refusal(store, "get", "name:m", "out") and read("out") == old
+    objctl(store, "get", "name:m", "out", "--merge")
+    assert read("out") == old | stored
+    objctl(store, "get", "name:m", "out", "--delete")
+    assert read("out") == stored
+    write("crossed", {"a/x": b"x", "d": b"file"})
+    assert "in the way" in refusal(store, "get", "name:m", "crossed", "--merge")
+    objctl(store, "get", "name:m", "crossed", "--delete")
+    assert read("crossed") == stored
+
+
+def test_delete_refuses_a_source_without_files(store):
+    objctl(store, "put", write("m", {"a": b"a"}))
+    told = refusal(store, "put", write("void", {"lost+found": None}), "--name", "m", "--delete")
+    assert "rm --prefix" in told and names(store) == ["m/a"]
 
 
 def test_a_second_put_needs_replace_and_frees_old_parts(node):
@@ -103,7 +142,7 @@ def test_a_second_put_needs_replace_and_frees_old_parts(node):
     assert b"name:m/old" in objctl(node, "put", "m", "--replace", stderr=subprocess.STDOUT)
     objctl(node, "put", "m/w", "--name", "single", "--replace")
     wait_until(lambda: names(node) == ["m/a", "m/old", "m/w", "single"] and not scopes(node))
-    objctl(node, "get", "name:m", write("out", {"w": b"stale", "mine": b"mine"}))
+    objctl(node, "get", "name:m", write("out", {"w": b"stale", "mine": b"mine"}), "--merge")
     assert read("out") == {"a": b"a", "w": b"w", "old": b"old", "mine": b"mine"}
 
 
@@ -158,16 +197,18 @@ def test_a_get_follows_no_link_in_the_target(store, link, target):
     objctl(store, "put", write("m", MODEL))
     write(".", {"other/file": b"mine", "out": None})
     os.symlink(target, f"out/{link}")
-    assert "symbolic link" in refusal(store, "get", "name:m", "out")
-    assert read("other") == {"file": b"mine"} and os.listdir("out") == [link]
+    if link == "a":
+        assert "symbolic link" in refusal(store, "get", "name:m", "out", "--merge")
+    objctl(store, "get", "name:m", "out", *["--delete"] * (link == "a"))
+    assert read("other") == {"file": b"mine"} and read("out") == MODEL
 
 
-def test_a_failed_get_leaves_no_new_folder_and_no_part_of_a_file(store):
+def test_a_failed_get_leaves_its_target_unchanged(store):
     files_of(store).pipe({"m/a": b"a", "m/w": bytes(3000)})
     store.delete(objd.Id.from_name(store.describe("m/w").scope + "/2"))
     for target in "new", write("old", {"w": b"old"}):
-        assert "a part is gone" in refusal(store, "get", "name:m", target)
-    assert read(".") == {"old/a": b"a", "old/w": b"old"}
+        assert "a part of file" in refusal(store, "get", "name:m", target)
+    assert read(".") == {"old/w": b"old"}
 
 
 def test_a_folder_that_lies_wholly_on_a_silent_node_is_not_taken_for_absent():
@@ -213,7 +254,7 @@ def test_a_get_does_not_leave_out_the_file_of_a_dead_node():
         def is_lost():
             told = refusal(first, "get", "name:m", "out", "--timeout", "500")
             assert not os.listdir()
-            return "name:m/b: it was lost" in told
+            return "name:m/b was lost" in told
         wait_until(is_lost)
         first.delete("m/b")
         objctl(first, "get", "name:m", "out")

@@ -2,7 +2,6 @@
 """The scopes and the parts of files that an adapter has left in a store."""
 import json
 
-import objd
 import support
 
 
@@ -12,5 +11,9 @@ def scopes(store):
 
 
 def parts(store):
-    return {entry.id for entry in store.list()
-            if entry.name is None and entry.id != objd.Id.from_name(f"{entry.scope}/trail")}
+    return {entry.id for entry in store.list() if entry.name is None}
+
+
+def await_parts(store, count=0):
+    """The leader frees them a moment after their last name has gone."""
+    support.wait_until(lambda: len(parts(store)) == count)

@@ -13,6 +13,7 @@ from torch.distributed.tensor import Shard
 import objd
 import support
 from leftovers import scopes
+from leftovers import scopes
 from objd._files import Files
 from objd.torch import CheckpointReader, CheckpointWriter
 from objd.torch._tensor_reads import TensorReads
@@ -151,6 +152,7 @@ def test_a_replaced_file_is_never_mixed_with_the_old_one(nodes, part_size):
     secured.secure()
     files.write("m/model.safetensors", safetensors.torch.save(layers(2, 2, 1000)))
     assert_same(secured, layers(2, 1, 1000))
+    support.wait_until(lambda: len(scopes(nodes[0])) <= 1)
     with pytest.raises(objd.Error):
         list(late)
 

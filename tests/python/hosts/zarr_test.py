@@ -12,7 +12,7 @@ from zarr.testing import store as suite
 
 import objd
 import support
-from leftovers import parts
+from leftovers import await_parts, parts
 from objd.fsspec import FileSystem
 from objd.zarr import Store
 from support import Background, private_nodes, wait_until
@@ -137,16 +137,16 @@ def test_values_that_fsspec_has_stored_in_parts(node):
     assert array.nbytes_stored() == FileSystem(**options).du("a") and len(parts(node)) == 27
     array[:1000] = 7
     array[1000:2000] = 0
-    assert len(parts(node)) == 9
+    await_parts(node, 9)
     asyncio.run(store.clear())
+    await_parts(node)
     assert node.list() == []
 
 
 def test_a_value_that_looks_like_a_manifest_is_none(node):
-    FileSystem(node.socket, part_size=10).pipe_file("f", bytes(100))
-    manifest, store = bytes(node.get_buffer("f")), Store(node, "a")
+    manifest, store = b"\x93objdfs\0" + bytes([100, *bytes(7), 10, *bytes(15)]), Store(node, "a")
     asyncio.run(store.set("key", cpu.Buffer.from_bytes(manifest)))
-    assert asyncio.run(store.get("key")).to_bytes() == manifest
+    assert asyncio.run(store.get("key")).to_bytes() == store.get_sync("key").to_bytes() == manifest
 
 
 def test_bad_arguments_are_refused(store):

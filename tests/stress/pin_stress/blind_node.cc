@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "node/scope/lifetimes.hh"
 #include "node/session/acceptor.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
@@ -47,7 +48,9 @@ class BlindNode : private HelloHandler, private LineEvents {
         parts_(store_, admission_, sessions_, arena_.bytes(), timers_, workers_),
         service_(parts_, readers_),
         pump_(table_.header(), sessions_, service_, [this](SessionId id) { lines_.erase(id); }),
-        acceptor_(std::move(socket), reactor_, timers_, *this) {}
+        acceptor_(std::move(socket), reactor_, timers_, *this) {
+    parts_.lifetimes = &lifetimes_;
+  }
 
   bool start() { return reactor_.add(pump_).has_value() && acceptor_.start().has_value(); }
 
@@ -121,6 +124,7 @@ class BlindNode : private HelloHandler, private LineEvents {
   FakeWorkers workers_;
   NodeParts parts_;
   Dispatcher service_;
+  Lifetimes lifetimes_{parts_};
   RequestPump pump_;
   Acceptor acceptor_;
   std::unordered_map<SessionId, std::unique_ptr<Session>> welcoming_;

@@ -399,11 +399,11 @@ TEST_F(Commands, rm_deletes_and_goes_on_after_a_failure) {
 
 TEST_F(Commands, rm_by_prefix_says_how_many_it_deleted_also_after_a_failure) {
   for (const char* name : {"a/1", "a/2", "a/3", "b"}) put(name, "1");
-  store().fail_next["obj_delete"] = OBJ_EUNAVAILABLE;
+  store().fail_next["obj_delete_prefix"] = OBJ_EUNAVAILABLE;
   const Ran ran = run({"rm", "--prefix", "a/"});
   EXPECT_EQ(ran.exit_code, 1);
-  EXPECT_EQ(ran.out, "deleted 2 objects\n");
-  EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":1}\n");
+  EXPECT_EQ(ran.out, "deleted 1 object\n");
+  EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":2}\n");
 }
 
 TEST_F(Commands, rm_by_prefix_fails_if_objects_may_stay_unless_it_is_partial) {
@@ -416,8 +416,6 @@ TEST_F(Commands, rm_by_prefix_fails_if_objects_may_stay_unless_it_is_partial) {
   const Ran partial = run({"rm", "--prefix", "a/", "--partial"});
   EXPECT_EQ(partial.exit_code, 0);
   EXPECT_TRUE(partial.error.contains("objects may stay")) << partial.error;
-  store().gaps = OBJ_GAP_CRASH;
-  EXPECT_EQ(run({"rm", "--prefix", "a/"}).exit_code, 0);
 }
 
 TEST_F(Commands, rm_names_the_object_that_failed_and_deletes_the_others) {

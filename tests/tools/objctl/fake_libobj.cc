@@ -197,7 +197,7 @@ int obj_copy(const obj_copy_part* parts, size_t count, uint32_t) {
   return OBJ_OK;
 }
 
-int obj_seal_version_async(obj_client*, obj_buffer* buffer, uint64_t*, obj_request** request) {
+int obj_seal_async(obj_client*, obj_buffer* buffer, obj_request** request) {
   if (const int status = planned("obj_seal")) return begin(status, request);
   for (auto& [id, object] : store().objects) {
     if (object.data.data() == buffer->data) object.state = OBJ_STATE_SEALED;
@@ -330,12 +330,15 @@ int obj_describe_item(obj_client*, const obj_id* id, uint32_t, obj_item* item) {
 }
 
 // One object a call, too; those in storage last.
-int obj_list_items(obj_client*, const char*, const char*, uint32_t flags, obj_cursor* cursor,
+int obj_list_items(obj_client*, const char* prefix, const char*, uint32_t flags, obj_cursor* cursor,
                    obj_item* items, size_t, size_t* count) {
   if (const int status = planned("obj_list")) return status;
   std::vector<obj_entry> all;
   for (const auto& [id, object] : store().objects) all.push_back(entry_of(id, object));
   for (const obj_info& info : store().stored) all.emplace_back().info = info;
+  std::erase_if(all, [&](const obj_entry& each) {
+    return prefix != nullptr && !std::string_view(each.name).starts_with(prefix);
+  });
   uint64_t& next = cursor->private_[0];
   *count = 0;
   if (next < all.size()) {
@@ -416,6 +419,22 @@ int obj_outcome_unknown(void) { return 0; }
 int obj_cancel(obj_client*, obj_request*) { return OBJ_OK; }
 int obj_lookup_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_presence*,
                     uint64_t*) {
+  return OBJ_EINVAL;
+}
+int obj_file_stat(obj_client*, const char*, uint32_t, obj_item*) { return OBJ_ENOTFOUND; }
+int obj_file_read(obj_client*, const obj_item*, uint64_t, void*, uint64_t, int32_t,
+                  const obj_range_options*) {
+  return OBJ_EINVAL;
+}
+int obj_file_part(const obj_item*, uint64_t, obj_id*) { return OBJ_EINVAL; }
+int obj_file_create(obj_client*, const obj_put_options*, const obj_file_options*, obj_file**) {
+  return OBJ_ETOOLARGE;
+}
+int obj_file_extend(obj_file*, uint64_t, int32_t, iovec*) { return OBJ_EINVAL; }
+uint64_t obj_file_size(const obj_file*) { return 0; }
+int obj_file_close(obj_file*, int32_t, uint64_t*) { return OBJ_EINVAL; }
+void obj_file_abort(obj_file*) {}
+int obj_delete_with(obj_client*, const obj_id*, size_t, const obj_delete_options*, int*) {
   return OBJ_EINVAL;
 }
 int obj_put_many_versions_async(obj_client*, const obj_put_entry*, size_t, int32_t, int*, uint64_t*,

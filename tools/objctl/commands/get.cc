@@ -41,12 +41,6 @@ bool looks_binary(std::span<const std::byte> bytes) {
   return std::memchr(bytes.data(), 0, bytes.size()) != nullptr;
 }
 
-bool is_file_manifest(std::span<const std::byte> bytes) {
-  constexpr auto kMagic = FileManifest{}.magic;
-  return bytes.size() == sizeof(FileManifest) &&
-         std::memcmp(bytes.data(), kMagic.data(), kMagic.size()) == 0;
-}
-
 // Returns the bytes of the output at an offset. They are valid until the next call.
 using ChunkSource =
     std::function<Outcome<std::span<const std::byte>>(uint64_t offset, size_t size_bytes)>;
@@ -148,8 +142,9 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
   return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
 }
 
-Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOptions& options,
-                     const GlobalOptions& global) {
+// `mode` is that of the stored file, or 0.
+Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, uint32_t mode,
+                     const GetOptions& options, const GlobalOptions& global) {
   const std::string what = "get " + options.object.spelling;
   if (options.file.empty() && is_terminal(STDOUT_FILENO)) {
     OBJ_TRY(const auto head, source(0, std::min(size_bytes, kPeekBytes)));
@@ -160,7 +155,7 @@ Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOp
   }
   const Interruption interruption;
   const auto start = std::chrono::steady_clock::now();
-  OBJ_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file));
+  OBJ_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file, mode));
   OBJ_DO(write_to(output, size_bytes, source, options));
   OBJ_DO(output.commit(options.sync));
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
@@ -174,40 +169,45 @@ Outcome<int> deliver(uint64_t size_bytes, const ChunkSource& source, const GetOp
   return kExitOk;
 }
 
-Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options,
+Outcome<int> deliver(std::span<const std::byte> bytes, uint32_t mode, const GetOptions& options,
                      const GlobalOptions& global) {
   const auto source = [&](uint64_t offset, size_t count) { return bytes.subspan(offset, count); };
-  return deliver(bytes.size(), source, options, global);
+  return deliver(bytes.size(), source, mode, options, global);
 }
 
-Outcome<int> deliver(const StoredFiles& files, const StoredFile& file, const GetOptions& options,
-                     const GlobalOptions& global) {
-  OBJ_TRY(const RangeBytes chunk, RangeBytes::allocate(kChunkBytes, "get " + file.object.spelling));
+// For a file in parts, and for an object that does not fit into the arena.
+Outcome<int> deliver_by_ranges(const Session& session, const GetOptions& options,
+                               const GlobalOptions& global) {
+  const std::string what = "get " + options.object.spelling;
+  obj_item item = {};
+  const int status = obj_describe_item(session.get(), &options.object.id, OBJ_CLUSTER, &item);
+  if (status != OBJ_OK) return library_failure(status, what);
+  const StoredFiles files(session, global);
+  const StoredFile file = StoredFile::of(options.object, item);
+  if (options.metadata_only) {
+    OBJ_TRY(const std::string metadata, files.read_metadata(file));
+    return deliver(std::as_bytes(std::span(metadata)), 0, options, global);
+  }
+  OBJ_TRY(const RangeBytes chunk, RangeBytes::allocate(kChunkBytes, what));
   const auto source = [&](uint64_t offset, size_t count) -> Outcome<std::span<const std::byte>> {
     OBJ_DO(files.read(file, offset, {chunk.memory.get(), count}));
     return chunk.bytes().first(count);
   };
-  return deliver(file.manifest.size_bytes, source, options, global);
+  return deliver(file.size_bytes, source, file.mode, options, global);
 }
 
-// For an object that does not fit into the arena.
-Outcome<int> deliver_by_ranges(const Session& session, const GetOptions& options,
-                               const GlobalOptions& global, const Failure& too_large) {
-  obj_presence found = {};
-  uint64_t version = 0;
-  const int looked_up =
-      obj_lookup_versions(session.get(), &options.object.id, 1,
-                          global.timeout_ms.value_or(kFirstWaitMs), &found, &version);
-  if (looked_up != OBJ_OK || version == 0) return std::unexpected(too_large);
-  const StoredFile file{options.object, version, {.size_bytes = found.data_bytes}};
-  return deliver(StoredFiles(session, global), file, options, global);
+// Of this node's copy. 0: it has none.
+uint32_t stored_mode(const Session& session, const GetOptions& options) {
+  obj_item item = {};
+  if (!can_take_folder(options)) return 0;
+  return obj_describe_item(session.get(), &options.object.id, 0, &item) == OBJ_OK ? item.mode : 0;
 }
 
 Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kRead));
   if (!options.ranges.empty()) {
     OBJ_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
-    return deliver(read.bytes(), options, global);
+    return deliver(read.bytes(), 0, options, global);
   }
   // The search for a folder costs messages. So it comes first only where a get would wait for a
   // put, or would find the empty object that marks a folder.
@@ -222,25 +222,13 @@ Outcome<int> run_get(const GetOptions& options, const GlobalOptions& global) {
   const Outcome<obj_view> got = get_as_asked(session, options, with_time_left(global, start));
   if (!got && (!is_folder_first || waits) &&
       (got.error().status == OBJ_ENOTFOUND || got.error().status == OBJ_ETIMEOUT)) {
-    OBJ_TRY(const bool is_done, get_folder(session, options, global, false));
+    OBJ_TRY(const bool is_done, get_folder(session, options, with_time_left(global, start), false));
     if (is_done) return kExitOk;
   }
-  if (!got && got.error().status == OBJ_ETOOLARGE && !options.metadata_only) {
-    return deliver_by_ranges(session, options, global, got.error());
-  }
+  if (!got && got.error().status == OBJ_ETOOLARGE)
+    return deliver_by_ranges(session, options, global);
   OBJ_TRY(const obj_view view, got);
-  if (!options.metadata_only && is_file_manifest(bytes_of(view, options))) {
-    const StoredFiles files(session, global);
-    OBJ_TRY(const StoredFile file, files.find(options.object));
-    if (file.exists()) return deliver(files, file, options, global);
-    if (file.is_gone()) {
-      return std::unexpected(
-          Failure{OBJ_ELOST, "get " + options.object.spelling, "the file was lost with its node"});
-    }
-    return std::unexpected(
-        Failure{OBJ_ENOTFOUND, "get " + options.object.spelling, "the file was removed"});
-  }
-  return deliver(bytes_of(view, options), options, global);
+  return deliver(bytes_of(view, options), stored_mode(session, options), options, global);
 }
 
 // With --name the only positional argument is the file.
@@ -330,6 +318,10 @@ void add_get_command(CommandTable& table) {
       ->excludes("--metadata")
       ->type_name("OFFSET:[LENGTH]");
   app.add_flag("--partial", options.partial, "Take the files of a folder that is not whole");
+  app.add_flag("--delete", options.removes_others, "Remove the local files that the folder lacks")
+      ->excludes("--partial");
+  app.add_flag("--merge", options.keeps_others, "Keep the local files that the folder lacks")
+      ->excludes("--delete");
   app.add_flag("--sync", options.sync, "Return when the file is safe on disk");
   add_no_progress(app, options.no_progress);
 }

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/parse.hh"
-#include "tools/objctl/io/stored_files.hh"
 #include "tools/objctl/term/number_text.hh"
 
 namespace objctl {
@@ -34,31 +33,6 @@ Outcome<RangeBytes> give_buffers(std::span<obj_range> ranges, const std::string&
   for (obj_range& range : ranges) {
     range.buffer = next;
     next += range.size_bytes;
-  }
-  return all;
-}
-
-bool has_file_magic(const Session& session, obj_range range, int32_t timeout_ms,
-                    const obj_range_options& how) {
-  decltype(FileManifest::magic) magic{};
-  range.size_bytes = magic.size();
-  range.buffer = magic.data();
-  return obj_read_ranges(session.get(), &range, 1, timeout_ms, &how) == OBJ_OK &&
-         magic == FileManifest{}.magic;
-}
-
-Outcome<RangeBytes> read_parts(const StoredFiles& files, const StoredFile& file,
-                               const GetOptions& options) {
-  const std::string what = "get " + options.object.spelling;
-  if (!file.exists())
-    return std::unexpected(Failure{OBJ_EUNAVAILABLE, what, "the file was removed"});
-  obj_range sized = {};
-  sized.object_bytes = file.manifest.size_bytes;
-  OBJ_TRY(std::vector<obj_range> ranges, ranges_within(sized, options));
-  OBJ_TRY(RangeBytes all, give_buffers(ranges, what));
-  for (const obj_range& range : ranges) {
-    OBJ_DO(
-        files.read(file, range.offset, {static_cast<std::byte*>(range.buffer), range.size_bytes}));
   }
   return all;
 }
@@ -115,13 +89,6 @@ Outcome<RangeBytes> read_ranges(const Session& session, const GetOptions& option
   sized.id = options.object.id;
   int status = obj_read_ranges(session.get(), &sized, 1, timeout_ms, &how);
   if (status != OBJ_OK) return library_failure(status, what);
-  const StoredFiles files(session.get(),
-                          timeout_ms == 0 ? std::nullopt : std::optional(timeout_ms));
-  if (sized.object_bytes == sizeof(FileManifest) &&
-      has_file_magic(session, sized, timeout_ms, how)) {
-    OBJ_TRY(const StoredFile file, files.find(options.object));
-    if (!file.exists() || file.has_parts()) return read_parts(files, file, options);
-  }
   OBJ_TRY(std::vector<obj_range> ranges, ranges_within(sized, options));
   OBJ_TRY(RangeBytes all, give_buffers(ranges, what));
   if (timeout_ms > 0) {

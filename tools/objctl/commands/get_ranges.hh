@@ -29,6 +29,8 @@ struct GetOptions {
   bool no_progress = false;
   bool if_exists = false;
   bool partial = false;
+  bool removes_others = false;      // --delete
+  bool keeps_others = false;        // --merge
   std::vector<ByteRange> ranges{};  // empty: the whole object
 
   // As typed. They are converted into `object`, `file` and `ranges` after parsing.

@@ -15,7 +15,9 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <memory>
 
+#include "tools/job_store.hh"
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/input.hh"
@@ -31,21 +33,58 @@ using Clock = std::chrono::steady_clock;
 // Replicas also get the time that their bytes take at 10 MB/s.
 constexpr uint64_t kSlowBytesPerMs = 10000;
 
-Outcome<void> put_input(ObjectWriter& writer, PutOptions options, const ObjectName& object,
-                        Input& input, const std::string& metadata) {
-  options.object = object;
-  StoredFile old;
-  if ((options.replace || options.if_version) &&
-      writer.files().probe(object).data_bytes == sizeof(FileManifest)) {
-    OBJ_TRY(old, writer.files().find(object));
-    if (old.has_parts()) options.inherits = false;  // its scope ends with it
-    if (old.has_parts() && !options.if_version) options.if_version = old.version;
+// A mode that says no more than a new file's is not worth its bytes.
+uint32_t mode_worth_storing(const Input& input) {
+  constexpr uint32_t kReadable = S_IRGRP | S_IROTH;
+  return (input.mode() & (kReadable | S_IXUSR)) == kReadable ? 0 : input.mode();
+}
+
+// Puts an object that is filled in place. Its end aborts the object of a put that has failed.
+struct ObjectWriter {
+  Outcome<void> put(const PutOptions& options, Input& input, const std::string& metadata,
+                    const GlobalOptions& global) {
+    const int32_t timeout_ms =
+        global.timeout_ms.value_or(default_timeout_ms(options, input.size_bytes()));
+    const std::string what = "put " + object.spelling;
+    obj_put_options how = library_options(options);
+    how.mode = mode_worth_storing(input);
+    const auto create = [&](obj_request** request) {
+      return obj_create_with_async(session.get(), &object.id, input.size_bytes(), metadata.size(),
+                                   timeout_ms, &how, &buffer, request);
+    };
+    const auto seal = [&](obj_request** request) {
+      return obj_seal_async(session.get(), &buffer, request);
+    };
+    const Outcome<void> created = await_request(session.get(), what, timeout_ms, create);
+    const bool needs_parts =
+        !created && created.error().status == OBJ_ETOOLARGE && how.name != nullptr;
+    if (!needs_parts) OBJ_DO(created);
+    Progress progress(input.label(), input.size_bytes(), Progress::unless(options.no_progress));
+    if (needs_parts) {
+      OBJ_DO(put_file(session, how, input, metadata, timeout_ms, progress, global));
+      return {};
+    }
+    if (!metadata.empty()) std::memcpy(buffer.metadata, metadata.data(), metadata.size());
+    OBJ_DO(input.copy_to({static_cast<std::byte*>(buffer.data), input.size_bytes()}, progress));
+    OBJ_DO(input.check_unchanged());
+    return await_request(session.get(), what, timeout_ms, seal);
   }
-  const auto copy = [&](std::span<std::byte> data) {
-    Progress progress(input.label(), data.size(), Progress::unless(options.no_progress));
-    return input.copy_to(data, progress);
+
+  // An interrupted request borrows these two until the session ends.
+  const ObjectName object;
+  obj_buffer buffer;
+  const Session session;
+};
+
+// The store that objrun has started for a job ends with the job's scope anyway.
+bool is_in_jobs_own_scope(const GlobalOptions& global) {
+  const auto variable = [](const char* name) -> std::string_view {
+    const char* const value = std::getenv(name);
+    return value != nullptr ? value : "";
   };
-  return writer.put(options, input.size_bytes(), metadata, copy, old);
+  const std::string_view socket = global.socket.empty() ? variable("OBJD_SOCKET") : global.socket;
+  return !socket.empty() && socket == variable(objtool::kOwnSocketVariable) &&
+         variable("OBJD_SCOPE") == objtool::kOwnStoreScope;
 }
 
 Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
@@ -62,15 +101,15 @@ Outcome<int> run_put(const PutOptions& options, const GlobalOptions& global) {
   OBJ_TRY(const std::string metadata, metadata_of(options));
   const ObjectName object = options.object.value_or(random_object());
   OBJ_TRY(Session opened, Session::open(global, Session::Access::kWrite));
-  ObjectWriter writer(std::move(opened), global);
-  const Session& session = writer.session();
+  ObjectWriter writer{object, {}, std::move(opened)};
+  const Session& session = writer.session;
   const Interruption interruption;
   if (!input.has_size()) {
     OBJ_DO(input.measure(size_bytes_max(session), Progress::unless(options.no_progress)));
   }
 
   const auto start = Clock::now();
-  OBJ_DO(put_input(writer, options, object, input, metadata));
+  OBJ_DO(writer.put(options, input, metadata, global));
   const std::chrono::duration<double> took = Clock::now() - start;
   const std::string id = id_text(object.id);
   std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then
@@ -94,30 +133,36 @@ Problem finish_put(PutOptions& options) {
 
 }  // namespace
 
-Outcome<void> ObjectWriter::put(const PutOptions& options, uint64_t size_bytes,
-                                const std::string& metadata, const Fill& fill,
-                                const StoredFile& old) {
-  const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options, size_bytes));
-  const std::string what = "put " + options.object->spelling;
-  id_ = options.object->id;
-  const auto create = [&](obj_request** request) {
-    const obj_put_options how = library_options(options);
-    return obj_create_with_async(session_.get(), &id_, size_bytes, metadata.size(), timeout_ms,
-                                 &how, &buffer_, request);
-  };
-  const auto seal = [&](obj_request** request) {
-    return obj_seal_version_async(session_.get(), &buffer_, &sealed_, request);
-  };
-  const auto publish = [&]() -> Outcome<void> {
-    OBJ_DO(await_request(session_.get(), what, timeout_ms, seal, &is_unknown_));
-    version_ = sealed_;
-    return {};
-  };
-  version_.reset();
-  OBJ_DO(await_request(session_.get(), what, timeout_ms, create));
-  if (!metadata.empty()) std::memcpy(buffer_.metadata, metadata.data(), metadata.size());
-  OBJ_DO(fill({static_cast<std::byte*>(buffer_.data), size_bytes}));
-  return options.if_version == old.version ? files().replace(old, publish) : publish();
+Outcome<uint64_t> put_file(const Session& session, obj_put_options how, Input& input,
+                           const std::string& metadata, int32_t timeout_ms, Progress& progress,
+                           const GlobalOptions& global) {
+  const std::string what = std::string("put name:") + how.name;
+  const bool has_jobs_scope =
+      how.scope == nullptr || std::string_view(how.scope) == objtool::kOwnStoreScope;
+  if (has_jobs_scope && is_in_jobs_own_scope(global) &&
+      input.size_bytes() > size_bytes_max(session) / 2)
+    how.scope = "";  // a file in parts can have none
+  obj_file_options options = OBJ_FILE_OPTIONS_INIT;
+  options.size_bytes = input.size_bytes();
+  options.metadata = metadata.data();
+  options.metadata_bytes = metadata.size();
+  options.is_cancelled = [](void*) { return Interruption::noted() ? 1 : 0; };
+  obj_file* created = nullptr;
+  int status = obj_file_create(session.get(), &how, &options, &created);
+  std::unique_ptr<obj_file, decltype(&obj_file_abort)> file(created, obj_file_abort);
+  while (status == OBJ_OK && obj_file_size(created) < options.size_bytes) {
+    iovec room = {};
+    status =
+        obj_file_extend(created, options.size_bytes - obj_file_size(created), timeout_ms, &room);
+    OBJ_DO(input.copy_to({static_cast<std::byte*>(room.iov_base), room.iov_len}, progress));
+  }
+  OBJ_DO(input.check_unchanged());
+  uint64_t version = 0;
+  if (status == OBJ_OK) status = obj_file_close(created, timeout_ms, &version);
+  if (status == OBJ_OK) return (void)file.release(), version;
+  auto failure = Interruption::noted() ? interrupted(what) : library_failure(status, what);
+  failure.error().may_have_changed = obj_outcome_unknown() != 0;
+  return failure;
 }
 
 Outcome<std::string> metadata_of(const PutOptions& options) {
@@ -155,6 +200,7 @@ obj_put_options library_options(const PutOptions& options) {
   how.flags = (options.cache ? OBJ_PUT_CACHE : 0) | (options.durable ? OBJ_PUT_DURABLE : 0) |
               (options.replace ? OBJ_PUT_REPLACE : 0) |
               (options.if_version ? OBJ_PUT_IF_VERSION : 0);
+  if (options.if_version && options.inherits) how.flags |= OBJ_PUT_KEEP_TTL;
   how.if_version = options.if_version.value_or(0);
   how.replicas = options.replicas;
   how.ttl_ms = static_cast<uint64_t>(std::ceil(options.ttl_s * 1000));

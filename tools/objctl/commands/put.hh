@@ -7,8 +7,8 @@
 #include <string>
 
 #include "tools/objctl/cli/command_table.hh"
+#include "tools/objctl/io/input.hh"
 #include "tools/objctl/io/session.hh"
-#include "tools/objctl/io/stored_files.hh"
 
 namespace objctl {
 
@@ -32,37 +32,6 @@ struct PutOptions {
   bool says_exclusive = false;
 };
 
-// Puts objects that are filled in place. Its end aborts the object of a put that has failed.
-class ObjectWriter {
- public:
-  using Fill = std::function<Outcome<void>(std::span<std::byte>)>;
-
-  ObjectWriter(Session session, const GlobalOptions& global)
-      : session_(std::move(session)), global_(global) {}
-
-  const Session& session() const { return session_; }
-  StoredFiles files() const { return {session_, global_}; }
-
-  // Frees the parts of `old`, if options.if_version names it.
-  // REQUIRES: the options have an object, and no earlier put has failed.
-  Outcome<void> put(const PutOptions& options, uint64_t size_bytes, const std::string& metadata,
-                    const Fill& fill, const StoredFile& old);
-  // Of the last put, if it has sealed its object; it may have failed later.
-  std::optional<uint64_t> version() const { return version_; }
-  // A put has failed that may have taken effect.
-  bool is_unknown() const { return is_unknown_; }
-
- private:
-  std::optional<uint64_t> version_;
-  bool is_unknown_ = false;
-  // An interrupted request borrows these three until the session ends.
-  uint64_t sealed_ = 0;
-  obj_id id_ = {};
-  obj_buffer buffer_ = {};
-  Session session_;
-  const GlobalOptions& global_;
-};
-
 Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global);
 
 // Declares the options that both commands have, and checks them together.
@@ -75,6 +44,11 @@ Outcome<std::string> metadata_of(const PutOptions& options);
 uint64_t size_bytes_max(const Session& session);
 
 int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes);
+
+// Stores the input as a file, which may have parts, and returns its version.
+Outcome<uint64_t> put_file(const Session& session, obj_put_options how, Input& input,
+                           const std::string& metadata, int32_t timeout_ms, Progress& progress,
+                           const GlobalOptions& global);
 
 // The result borrows the text of `options`.
 obj_put_options library_options(const PutOptions& options);

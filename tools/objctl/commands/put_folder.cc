@@ -3,10 +3,11 @@
 // under a mark. See docs/internals/folders.md.
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 
+#include "base/files.hh"
 #include "tools/objctl/commands/folder_writer.hh"
 #include "tools/objctl/commands/put.hh"
-#include "tools/objctl/io/folder_marks.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/local_folder.hh"
 #include "tools/objctl/term/printable.hh"
@@ -18,174 +19,210 @@ std::unexpected<Failure> cannot_put(const std::string& path, const char* cause) 
   return std::unexpected(Failure{OBJ_EINVAL, "put " + path, cause});
 }
 
+// Puts of the same paths have the same mark, so that a retry takes over from a killed put.
+std::string mark_of(const std::string& prefix, const LocalFolder& local, bool is_sole) {
+  if (is_sole) return prefix + std::string(obj::kSoleMark);
+  std::string key;
+  for (const std::string& name : std::views::keys(local.entries))
+    key = id_text(object_named(key + name).id);
+  return prefix + std::string(obj::kMarkPrefix) + key.substr(0, 16) + "/";
+}
+
 class FolderPut {
  public:
-  FolderPut(const PutOptions& options, const GlobalOptions& global, std::string prefix,
+  FolderPut(PutOptions options, const GlobalOptions& global, std::string prefix,
             const LocalFolder& local)
-      : options_(options), global_(global), prefix_(std::move(prefix)), local_(local) {}
+      : options_(std::move(options)), global_(global), prefix_(std::move(prefix)), local_(local) {
+    options_.inherits = false;
+  }
 
   Outcome<void> store() {
-    OBJ_TRY(Session session, Session::open(global_, Session::Access::kWrite, kFolderRequests));
+    if (mark_name_.size() > OBJ_NAME_BYTES_MAX)
+      return cannot_put(options_.file, "a folder's name has at most 996 bytes: shorten --name");
+    OBJ_TRY(Session session,
+            Session::open(global_, Session::Access::kWrite, Session::kDaemonDefault));
     OBJ_TRY(std::string metadata, metadata_of(options_));
-    FolderWriter writer(std::move(session), options_, global_, std::move(metadata), written_,
-                        [this](const StoredFiles& files) { return check_mark(files); });
-    const StoredFiles files = writer.files();
-    OBJ_TRY(found_, files.list(prefix_));
-    OBJ_DO(check(files));
-    paths_ = changed_paths();
-    has_mark_ = true;
-    OBJ_DO(put_mark(files));
+    FolderWriter writer(std::move(session), options_, global_, std::move(metadata), written_);
+    const StoredFiles files(writer.session(), global_);
     const Interruption interruption;
+    OBJ_DO(put_mark(writer, files));
+    OBJ_DO(list(files));
+    OBJ_DO(check());
+    if (found_.empty() && !written_.has_changed_others) OBJ_DO(limit_mark(writer));
+    OBJ_DO(remove(files, true));
+
     Progress progress(options_.file, local_.size_bytes, Progress::unless(options_.no_progress));
-    for (const std::string& name : local_.names) {
+    for (const auto& [name, entry] : local_.entries) {
       if (Interruption::noted()) return interrupted("put " + options_.file);
-      const auto old = found_.files.find(name);
-      OBJ_DO(writer.add(options_.file + "/" + name.substr(prefix_.size()),
-                        old != found_.files.end() ? old->second : StoredFile{object_named(name)},
-                        progress));
+      const StoredFile& old =
+          found_.try_emplace(name, StoredFile{object_named(name)}).first->second;
+      if (name.ends_with('/') && !options_.replace && old.version != 0 && !old.is_gone()) continue;
+      OBJ_DO(writer.add(options_.file + "/" + name.substr(prefix_.size()), entry, old,
+                        mark_.version, progress));
       // Of puts that race, the one that gets the first file wins.
-      if (name == *local_.names.begin()) OBJ_DO(writer.flush());
+      if (name == local_.entries.begin()->first) OBJ_DO(writer.flush());
     }
     OBJ_DO(writer.flush());
-    OBJ_DO(check_mark(files));
-    return finish(files);
+    OBJ_DO(check_source());
+    OBJ_DO(remove(files, false));
+    return end_mark(files);
   }
 
-  // After a failure, removes the new files. The mark stays if a file of this put does.
-  void undo() const {
-    if (!has_mark_) return;
-    const auto session = Session::open(global_, Session::Access::kWrite, kFolderRequests);
+  // After a failure, removes the new files. The mark stays unless the folder is as it was.
+  void undo(const Failure& failure) const {
+    if (mark_.version == 0) return;
+    const auto session = Session::open(global_, Session::Access::kWrite, Session::kDaemonDefault);
     if (!session) return;
     const StoredFiles files(*session, global_);
-    free_unused_parts(files, written_);
-    if (!files.unlink(written_.added)) return;
-    const auto versions = files.versions_of(written_.replaced);
-    if (!versions) return;
-    bool has_own = false;
-    for (size_t i = 0; i < versions->size(); i++) {
-      has_own = has_own || (*versions)[i] == written_.replaced[i].version;
-    }
-    if (has_own) {
-      (void)put_mark(files);  // another put may have removed it
-    } else if (!written_.is_unknown) {
-      (void)files.erase({&mark_.id, 1}, "");
+    const bool is_undone = files.unlink(written_.added, mark_.version).has_value();
+    if (is_undone && !written_.has_changed_others && !failure.may_have_changed)
+      (void)end_mark(files);
+  }
+
+  [[nodiscard]] size_t other_count() const { return other_count_; }
+
+ private:
+  [[nodiscard]] obj_put_options mark_options() const {
+    obj_put_options how = library_options(options_);
+    how.flags = OBJ_PUT_FILE | (how.flags & (OBJ_PUT_DURABLE | OBJ_PUT_NOT_DURABLE));
+    how.name = mark_name_.c_str();
+    return how;
+  }
+
+  // A mark that it takes over stands for changes that it cannot undo.
+  Outcome<void> put_mark(FolderWriter& writer, const StoredFiles& files) {
+    obj_put_options how = mark_options();
+    how.scope = "";
+    how.ttl_ms = 0;
+    for (const Patience patience(global_);;) {
+      obj_item old = {};
+      const int status = obj_file_stat(files.client(), how.name, OBJ_LIST_PARTIAL, &old);
+      if (status != OBJ_OK && status != OBJ_ENOTFOUND) return library_failure(status, what_);
+      written_.has_changed_others = status == OBJ_OK;
+      how.flags = (how.flags & ~OBJ_PUT_REPLACE) |
+                  (status == OBJ_OK && options_.replace ? OBJ_PUT_REPLACE : 0);
+      const Outcome<uint64_t> put = writer.put_mark(how);
+      mark_.version = put.value_or(0);
+      if (put) return {};
+      Failure failure{put.error().status, what_, put.error().cause};
+      if (failure.status == OBJ_EEXISTS && options_.replace) continue;
+      if (failure.status == OBJ_EEXISTS)
+        failure.cause =
+            "another put of these files has not finished: wait for it, or pass --replace";
+      if (failure.status != OBJ_EBUSY) return std::unexpected(failure);
+      failure.cause += ": wait for it, or put that folder again with --delete";
+      if (!patience.pause()) return std::unexpected(failure);
     }
   }
 
-  [[nodiscard]] size_t other_count() const { return others_.size(); }
+  // The mark may end with the files only if that leaves no others behind.
+  Outcome<void> limit_mark(FolderWriter& writer) {
+    obj_put_options how = mark_options();
+    if (how.ttl_ms == 0 && *how.scope == '\0') return {};
+    how.flags |= OBJ_PUT_IF_VERSION;
+    how.if_version = how.mark_version = mark_.version;
+    const Outcome<uint64_t> put = writer.put_mark(how);
+    if (!put) return std::unexpected(Failure{put.error().status, what_, put.error().cause});
+    mark_.version = *put;
+    return {};
+  }
 
- private:
-  Outcome<void> check(const StoredFiles& files) {
-    if (name_in(mark_).size() > OBJ_NAME_BYTES_MAX)
-      return cannot_put(options_.file, "a folder's name has at most 996 bytes: shorten --name");
-    for (size_t end = prefix_.find('/'); end != prefix_.npos; end = prefix_.find('/', end + 1)) {
-      OBJ_TRY(const StoredFile parent, files.find(object_named(prefix_.substr(0, end))));
-      if (!parent.exists()) continue;
-      return cannot_put(parent.object.spelling, "it is a file: remove it, or pass another --name");
+  [[nodiscard]] Outcome<void> end_mark(const StoredFiles& files) const {
+    obj_delete_options how = OBJ_DELETE_OPTIONS_INIT;
+    how.if_versions = &mark_.version;
+    how.mark_version = mark_.version;
+    int status = OBJ_OK;
+    if (obj_delete_with(files.client(), &mark_.object.id, 1, &how, &status) == OBJ_OK) return {};
+    auto failure = library_failure(status, what_);
+    failure.error().may_have_changed = true;
+    if (status == OBJ_ENOTFOUND)
+      failure.error().cause =
+          "the folder was replaced or removed meanwhile, or has expired: put it again";
+    return failure;
+  }
+
+  // A file that the listing lacks fails its put, but --delete would leave it.
+  Outcome<void> list(const StoredFiles& files) {
+    for (const Patience patience(global_);;) {
+      OBJ_TRY(FolderListing listing, files.list(prefix_, StoredFiles::kAll));
+      found_ = std::move(listing.files);
+      found_.erase(mark_name_);
+      if (!options_.removes_others || (listing.gaps & ~OBJ_GAP_MISSING) == 0) return {};
+      if (!patience.pause())
+        return std::unexpected(Failure{OBJ_EUNAVAILABLE, what_, obj_gap_text(listing.gaps)});
     }
-    std::set<std::string> all = local_.names;
-    for (const auto& [name, file] : found_.files) {
-      if (!file.exists()) continue;
-      if (!local_.names.contains(name)) {
-        if (options_.removes_others || !name.ends_with('/')) others_.push_back(file);
-        if (!options_.removes_others) all.insert(name);
-      } else if (!options_.replace && !file.is_gone() && !name.ends_with('/')) {
+  }
+
+  Outcome<void> check() {
+    const auto names = std::views::keys(local_.entries);
+    std::set<std::string> all(names.begin(), names.end());
+    std::string example;
+    for (const auto& [name, file] : found_) {
+      const bool is_gap = obj::is_gap_name(name) && file.is_gone();
+      if (is_gap && !options_.removes_others) warn(what_, obj_gap_text(OBJ_GAP_CRASH), global_);
+      if (obj::is_mark(name) || is_gap) continue;
+      if (local_.entries.contains(name)) {
+        if (options_.replace || file.is_gone() || name.ends_with('/')) continue;
         return std::unexpected(Failure{OBJ_EEXISTS, "put " + file.object.spelling,
                                        "it exists: pass --replace, or another --name"});
       }
+      if ((options_.removes_others || !name.ends_with('/')) && other_count_++ == 0)
+        example = file.object.spelling;
+      if (!options_.removes_others) all.insert(name);
     }
     OBJ_DO(check_paths(all, prefix_));
-    if (others_.empty() || options_.removes_others) return {};
+    if (other_count_ == 0 || options_.removes_others) return {};
     warn(options_.file,
-         "stored files that this folder lacks stay: " + std::to_string(others_.size()) +
-             ", such as " + others_.front().object.spelling + "; --delete removes them",
+         "stored files that this folder lacks stay: " + std::to_string(other_count_) +
+             ", such as " + example + "; --delete removes them",
          global_);
     return {};
   }
 
-  [[nodiscard]] MarkedPaths changed_paths() const {
-    if (!options_.removes_others) return {local_.names, prefix_};
-    std::set<std::string> names = local_.names;
-    for (const StoredFile& other : others_) names.emplace(name_in(other.object));
-    return {names, prefix_};
+  // Whether the stored name must go before the local files can be put.
+  [[nodiscard]] bool is_in_way(const std::string& name, const StoredFile& file) const {
+    if (obj::is_mark(name) || (obj::is_gap_name(name) && file.is_gone())) return true;
+    for (size_t end = name.find('/', prefix_.size()); end != std::string::npos;
+         end = name.find('/', end + 1)) {
+      if (local_.entries.contains(name.substr(0, end))) return true;
+    }
+    const auto below = local_.entries.lower_bound(name + "/");
+    return below != local_.entries.end() && below->first.starts_with(name + "/");
   }
 
-  Outcome<void> put_mark(const StoredFiles& files) const {
-    const int32_t timeout_ms = global_.timeout_ms.value_or(default_timeout_ms(options_, 0));
-    Outcome<void> put = paths_.put({files.client(), timeout_ms}, mark_, library_options(options_));
-    if (!put) put.error().what = "put name:" + prefix_;
-    return put;
+  // The others go last, so that a put that fails early has removed none of them.
+  Outcome<void> remove(const StoredFiles& files, bool is_early) {
+    std::vector<StoredFile> others;
+    for (const auto& [name, file] : found_) {
+      if (options_.removes_others && !local_.entries.contains(name) &&
+          is_in_way(name, file) == is_early)
+        others.push_back(file);
+    }
+    if (others.empty()) return {};
+    written_.has_changed_others = true;
+    if (!is_early) written_.added.clear();  // they are all that the folder has from now on
+    return files.unlink(others, mark_.version);
   }
 
-  Outcome<void> check_mark(const StoredFiles& files) const {
-    if (files.probe(mark_).status != OBJ_ENOTFOUND) return {};
-    return std::unexpected(
-        Failure{OBJ_EEXISTS, "put name:" + prefix_,
-                "the folder was replaced or removed meanwhile, or has expired: put it again"});
+  [[nodiscard]] Outcome<void> check_source() const {
+    OBJ_TRY(const LocalFolder now, LocalFolder::scan(options_.file, prefix_));
+    const auto [before, after] = std::ranges::mismatch(local_.entries, now.entries);
+    if (before == local_.entries.end() && after == now.entries.end()) return {};
+    const bool is_added = before == local_.entries.end() ||
+                          (after != now.entries.end() && after->first < before->first);
+    return changed_meanwhile(options_.file + "/" +
+                             (is_added ? after : before)->first.substr(prefix_.size()));
   }
 
-  // All files are stored, so nothing is undone from here on.
-  Outcome<void> finish(const StoredFiles& files) {
-    has_mark_ = false;
-    std::vector<obj_id> marks;
-    std::vector<MarkedPaths> rivals;
-    for (const auto& [name, mark] : found_.marks) {
-      const auto paths =
-          mark.is_gone() ? std::nullopt : MarkedPaths::read(files, mark).value_or(std::nullopt);
-      const bool is_covered = paths ? paths_.has_all_of(*paths) : mark.state == OBJ_STATE_LOST;
-      const bool is_over =
-          !paths && !mark.is_gone() && files.probe(mark.object).status == OBJ_ENOTFOUND;
-      if (is_covered || is_over || options_.removes_others) marks.push_back(mark.object.id);
-      if (!paths || !is_covered) rivals.push_back(paths.value_or(MarkedPaths()));
-    }
-    if (options_.removes_others) {
-      OBJ_DO(files.unlink(others_));
-      OBJ_TRY(const bool are_all_found, remove_files_of(rivals, files));
-      if (!are_all_found) marks.clear();
-    }
-    if (marks.size() < found_.marks.size()) {
-      warn("put name:" + prefix_,
-           "another put or removal had not finished, and a get waits for that; if it was killed, "
-           "put the folder again with --delete",
-           global_);
-    }
-    OBJ_DO(files.free_parts(written_.revived));
-    OBJ_DO(files.erase(marks, "put name:" + prefix_));
-    // A rival may have finished just before the end of its mark.
-    if (options_.removes_others && !marks.empty()) OBJ_DO(remove_files_of(rivals, files));
-    return files.erase({&mark_.id, 1}, "put name:" + prefix_);
-  }
-
-  // Such puts may have gone on since this one began. Returns false if a later put has a mark, whose
-  // files cannot be told from theirs.
-  Outcome<bool> remove_files_of(const std::vector<MarkedPaths>& rivals, const StoredFiles& files) {
-    if (rivals.empty()) return true;
-    OBJ_TRY(const FolderListing now, files.list(prefix_));
-    for (const auto& [name, mark] : now.marks) {
-      if (!found_.marks.contains(name) && name != name_in(mark_)) return false;
-    }
-    std::vector<StoredFile> theirs;
-    for (const auto& [name, file] : now.files) {
-      const auto old = found_.files.find(name);
-      const bool is_new = old == found_.files.end() || old->second.version != file.version;
-      if (!is_new || !file.exists() || local_.names.contains(name)) continue;
-      const auto names_it = [&](const MarkedPaths& each) { return each.has(name_in(file.object)); };
-      if (std::ranges::any_of(rivals, names_it)) theirs.push_back(file);
-    }
-    others_.insert(others_.end(), theirs.begin(), theirs.end());
-    OBJ_DO(files.unlink(theirs));
-    return true;
-  }
-
-  const PutOptions& options_;
+  PutOptions options_;
   const GlobalOptions& global_;
   const std::string prefix_;
   const LocalFolder& local_;
-  const ObjectName mark_ = new_mark(prefix_);
-  MarkedPaths paths_;
-  bool has_mark_ = false;
-  FolderListing found_;             // at the start
-  std::vector<StoredFile> others_;  // of those, the files that the local folder lacks
+  const std::string what_ = "put name:" + prefix_;
+  const std::string mark_name_ = mark_of(prefix_, local_, options_.removes_others);
+  StoredFile mark_{object_named(mark_name_)};
+  StoredFolder found_;  // at the start, without that mark
+  size_t other_count_ = 0;
   WrittenFiles written_;
 };
 
@@ -208,9 +245,14 @@ Outcome<int> put_folder(const PutOptions& options, const GlobalOptions& global) 
     return cannot_put(options.file, "a folder has no version: pass --replace instead");
   }
   OBJ_TRY(const LocalFolder local, LocalFolder::scan(options.file, prefix));
+  if (options.removes_others && local.file_count == 0) {
+    return cannot_put(options.file,
+                      "it has no files, so --delete would remove all stored ones: `objctl rm "
+                      "--prefix` does that");
+  }
   FolderPut put(options, global, prefix, local);
   if (const Outcome<void> stored = put.store(); !stored) {
-    put.undo();
+    put.undo(stored.error());
     return std::unexpected(stored.error());
   }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;

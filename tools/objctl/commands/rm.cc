@@ -5,12 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/files.hh"
+#include "base/shell_word.hh"
 #include "tools/objctl/cli/command_table.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/io/folder_marks.hh"
 #include "tools/objctl/io/interruption.hh"
-#include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/stored_files.hh"
 
 namespace objctl {
 namespace {
@@ -24,99 +25,45 @@ struct RmOptions {
   bool is_partial = false;  // objects that may stay are no failure
 };
 
-// The marks go last, so that no reader takes what a failure leaves for a whole folder.
-class PrefixRemoval {
- public:
-  PrefixRemoval(const Session& session, std::string prefix, const GlobalOptions& global)
-      : files_(session, global), prefix_(std::move(prefix)) {}
-
-  Outcome<void> run() {
+// Each folder goes under a mark, so that no reader takes what a failure leaves for the whole.
+struct PrefixRemoval {
+  Outcome<void> run(const std::string& prefix) {
     const Interruption interruption;
-    const auto take_item = [this](const obj_item& item) { return take(item); };
-    OBJ_TRY(const uint32_t gaps, files_.for_each(prefix_, take_item));
-    // Only the objects that go now show this gap, so the second listing would miss it.
-    gaps_ = gaps & OBJ_GAP_AWAY;
-    OBJ_DO(flush());
-    OBJ_DO(files_.free_parts(gone_));
-    return remove_rest();
-  }
-
-  [[nodiscard]] uint64_t deleted() const { return deleted_ - std::min(deleted_, marks_); }
-  // Why objects may have stayed: OBJ_GAP_ bits, or 0.
-  [[nodiscard]] uint32_t gaps() const { return gaps_; }
-
- private:
-  Outcome<bool> take(const obj_item& item) {
-    if (Interruption::noted()) return interrupted(what_);
-    if (is_mark(item.entry.name)) {
-      marks_found_++;
-      return true;
+    if (prefix.ends_with('/')) return remove(prefix, OBJ_FILES);
+    OBJ_TRY(const FolderListing top, files.list(prefix, StoredFiles::kAll, "/"));
+    Outcome<void> all;
+    for (const auto& [name, entry] : top.files) {
+      if (entry.state != OBJ_STATE_PREFIX || obj::is_mark(name) || !name.ends_with('/')) continue;
+      all = remove(name, OBJ_FILES);
+      if (!all && all.error().status != OBJ_ENOTOWNER) return all;
     }
-    const bool is_in_folder = std::string_view(item.entry.name).starts_with(folder_);
-    if (is_in_folder && !std::exchange(has_begun_, true)) mark_folder();
-    if (std::string_view(item.entry.scope).starts_with(kPartsScopePrefix)) {
-      // A plain delete would free only its manifest. It takes those that cannot be removed here.
-      const auto file = files_.file_of(object_named(item.entry.name), item);
-      if (file && file->is_gone()) {
-        gone_.push_back(*file);
-      } else if (file && file->has_parts() &&
-                 file->manifest.state != FileManifest::State::kLeaving && files_.remove(*file)) {
-        deleted_++;
-        return true;
-      }
-    }
-    ids_.push_back(item.entry.info.id);
-    if (ids_.size() == kDeletesAtOnce) OBJ_DO(flush());
-    return true;
+    return remove(prefix, OBJ_ALL_NAMES);
   }
 
-  // A removal must also work on a node that takes no puts.
-  void mark_folder() {
-    constexpr int32_t kRoomMs = 100;
-    obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-    how.scope = "";
-    if (MarkedPaths().put({files_.client(), kRoomMs}, new_mark(folder_), how)) marks_found_++;
-  }
-
-  // remove_rest() tells of other users' objects.
-  Outcome<void> flush() {
-    if (ids_.empty()) return {};
-    std::vector<int> statuses(ids_.size());
-    const int status = obj_delete_many(files_.client(), ids_.data(), ids_.size(), statuses.data());
-    ids_.clear();
-    deleted_ += static_cast<uint64_t>(std::ranges::count(statuses, OBJ_OK));
-    const auto is_final = [](int each) { return each == OBJ_OK || each == OBJ_ENOTOWNER; };
-    if (!std::ranges::all_of(statuses, is_final)) return library_failure(status, what_);
-    return {};
-  }
-
-  Outcome<void> remove_rest() {
+  Outcome<void> remove(const std::string& prefix, uint32_t flags) {
+    if (is_partial || flags != OBJ_FILES) flags |= OBJ_LIST_PARTIAL;
+    std::optional<Patience> patience;
     obj_cursor cursor = {};
-    const uint64_t before = deleted_;
     while (cursor.done == 0) {
-      if (Interruption::noted()) return interrupted(what_);
-      uint64_t deleted = 0;
-      const int status = obj_delete_prefix(files_.client(), prefix_.c_str(),
-                                           OBJ_ALL_NAMES | OBJ_LIST_PARTIAL, &cursor, &deleted);
-      deleted_ += deleted;
-      marks_ = std::min(marks_found_, deleted_ - before);
-      if (status != OBJ_OK) return library_failure(status, what_);
+      if (Interruption::noted()) return interrupted(what);
+      uint64_t count = 0;
+      const int status = obj_delete_prefix(files.client(), prefix.c_str(), flags, &cursor, &count);
+      deleted += count;
+      if (status == OBJ_OK) continue;
+      const auto failure = library_failure(status, what);
+      if (!patience) patience.emplace(global);
+      if (status != OBJ_EBUSY || !patience->pause()) return failure;
     }
-    gaps_ |= obj_list_gaps(&cursor) & ~OBJ_GAP_CRASH;  // what a crash has taken needs no delete
+    gaps |= obj_list_gaps(&cursor);
     return {};
   }
 
-  const StoredFiles files_;
-  const std::string prefix_;
-  const std::string what_ = "rm --prefix " + prefix_;
-  const std::string folder_ = prefix_.ends_with('/') ? prefix_ : prefix_ + "/";
-  bool has_begun_ = false;
-  std::vector<obj_id> ids_;
-  std::vector<StoredFile> gone_;
-  uint32_t gaps_ = 0;
-  uint64_t deleted_ = 0;
-  uint64_t marks_found_ = 0;
-  uint64_t marks_ = 0;  // among those deleted
+  const StoredFiles files;
+  const GlobalOptions& global;
+  const std::string what;
+  const bool is_partial;
+  uint64_t deleted = 0;
+  uint32_t gaps = 0;  // why objects may have stayed
 };
 
 // The stored folder that a user may mean by `name`. Empty: there is none.
@@ -130,23 +77,24 @@ std::string folder_meant(const StoredFiles& files, std::string_view name) {
 
 Failure folder_stays(const std::string& what, const std::string& prefix) {
   return {OBJ_EINVAL, what,
-          "the folder name:" + prefix + " stays: `objctl rm --prefix " + prefix + "` removes it"};
+          "the folder name:" + prefix + " stays: `objctl rm --prefix " + obj::shell_word(prefix) +
+              "` removes it"};
 }
 
 // It says how many it deleted, also if it could not finish.
 Outcome<int> remove_by_prefix(const RmOptions& options, const GlobalOptions& global) {
   const std::string& prefix = *options.name_prefix;
   OBJ_TRY(const Session session, Session::open(global, Session::Access::kWrite, kDeletesAtOnce));
-  PrefixRemoval removal(session, prefix, global);
-  const Outcome<void> finished = removal.run();
-  const uint64_t total = removal.deleted();
+  const std::string what = "rm --prefix " + prefix;
+  PrefixRemoval removal{{session, global}, global, what, options.is_partial};
+  const Outcome<void> finished = removal.run(prefix);
+  const uint64_t total = removal.deleted;
   OBJ_DO(print(global.json ? json_line({{"deleted", total}})
                            : "deleted " + std::to_string(total) +
                                  (total == 1 ? " object\n" : " objects\n")));
   OBJ_DO(finished);
-  const std::string what = "rm --prefix " + prefix;
-  if (removal.gaps() != 0) {
-    const std::string cause = std::string("objects may stay: ") + obj_gap_text(removal.gaps());
+  if (removal.gaps != 0) {
+    const std::string cause = std::string("objects may stay: ") + obj_gap_text(removal.gaps);
     if (!options.is_partial)
       return std::unexpected(Failure{OBJ_EUNAVAILABLE, what, cause + "; --partial accepts that"});
     warn(what, cause, global);

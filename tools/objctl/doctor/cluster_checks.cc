@@ -3,6 +3,8 @@
 // objects.
 #include <fmt/format.h>
 
+#include "base/shell_word.hh"
+#include "tools/objctl/term/printable.hh"
 #include "tools/objctl/doctor/examination.hh"
 #include "tools/objctl/term/number_text.hh"
 
@@ -38,15 +40,38 @@ Finding absence_finding(const ClusterFact& cluster) {
           "objctl forget NODE   # if it is gone for good; else start its objd"};
 }
 
-Finding gap_finding(const GapFact& gap) {
-  return {"gaps", Verdict::kWarning,
-          fmt::format("{} {}, so {} may lack files",
-                      gap.node != 0 ? fmt::format("node {}", gap.node) : "objd",
-                      gap.is_away ? "has not joined this leader"
-                                  : "has lost its memory while no directory watched",
-                      gap.folders.empty() ? "any older folder" : gap.folders),
-          gap.is_away ? "objctl forget --gaps   # if it is gone for good; else start its objd"
-                      : "objctl forget --gaps   # after you have put them again with --delete"};
+Finding gap_finding(const GapFact& gap, bool is_alone) {
+  const std::string says =
+      (gap.folder.empty() ? "any folder" : quoted_name(gap.folder)) + " may lack files, since ";
+  if (gap.away != 0) {
+    return {"gaps", Verdict::kWarning,
+            says + (is_alone ? "a spill directory" : fmt::format("node {}", gap.away)) + " is away",
+            "objctl forget --gaps   # if it is gone for good; else bring it back"};
+  }
+  const char* const cause = "a node has lost objects while no directory watched";
+  if (gap.folder.empty())
+    return {"gaps", Verdict::kWarning, says + cause,
+            "objctl forget --gaps   # after you have mended the folders"};
+  return {"gaps", Verdict::kWarning, says + cause,
+          "objctl rm --prefix " + obj::shell_word(gap.folder) +
+              "   # or put it again with --delete, or run objctl forget --gaps"};
+}
+
+std::vector<Finding> check_folders(const MachineFacts& facts) {
+  std::vector<Finding> findings;
+  for (const GapFact& gap : facts.folders.gaps)
+    findings.push_back(gap_finding(gap, facts.is_alone));
+  for (const std::string& scope : facts.folders.nameless_scopes) {
+    findings.push_back({"files", Verdict::kWarning,
+                        "a killed writer has left parts that belong to no file",
+                        "objctl scope end " + obj::shell_word(scope)});
+  }
+  if (facts.folders.has_intents) {
+    findings.push_back({"files", Verdict::kWarning,
+                        "release 0.5 has left notes that nothing needs any more",
+                        "objctl rm --prefix .objd-intents/"});
+  }
+  return findings;
 }
 
 Finding withheld_finding(const ClusterFact& cluster) {
@@ -131,8 +156,7 @@ Finding messages_finding(const MessageFact& messages) {
 }  // namespace
 
 std::vector<Finding> check_cluster(const MachineFacts& facts) {
-  if (facts.has_lone_gap) return {gap_finding({})};
-  if (!facts.cluster) return {};
+  if (!facts.cluster) return check_folders(facts);
   const ClusterFact& cluster = *facts.cluster;
   std::vector<Finding> findings{leader_finding(cluster)};
   // Without a leader, what it has last seen of etcd is out of date.
@@ -150,7 +174,7 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
          "the cluster has lost " + counted(cluster.lost_objects, "kept object", "kept objects"),
          "objctl ls --lost   # then put them again, or delete them"});
   }
-  for (const GapFact& gap : cluster.gaps) findings.push_back(gap_finding(gap));
+  std::ranges::move(check_folders(facts), std::back_inserter(findings));
   if (cluster.under_replicated_objects > 0) {
     findings.push_back({"replicas", Verdict::kWarning,
                         fmt::format("replicas of {} are missing, and objd is repairing {}",

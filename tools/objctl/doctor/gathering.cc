@@ -212,13 +212,18 @@ void gather_cluster(const Json& cluster, MachineFacts& facts) {
   std::string& examples = facts.cluster->withheld_examples;
   for (const Json& name : field(cluster, "withheld_examples"))
     examples += (examples.empty() ? "" : ", ") + quoted_name(text(name));
-  for (const Json& gap : field(cluster, "gaps")) {
-    if (field(gap, "since").is_null()) continue;  // the leader still waits for that node
-    std::string folders;
-    for (const Json& each : field(gap, "folders"))
-      folders += (folders.empty() ? "" : ", ") + text(each);
-    facts.cluster->gaps.push_back({count(field(gap, "node")), field(gap, "away") == true, folders});
+}
+
+FolderFacts gather_folders(const Json& report) {
+  FolderFacts facts{.has_intents = field(report, "has_intents") == true};
+  for (const Json& gap : field(report, "gaps")) {
+    const Json& folders = field(gap, "folders");
+    facts.gaps.push_back({as_count(field(gap, "node")).value_or(0),
+                          folders.is_array() && !folders.empty() ? as_text(folders.front()) : ""});
   }
+  for (const Json& scope : field(report, "nameless_scopes"))
+    facts.nameless_scopes.push_back(as_text(scope));
+  return facts;
 }
 
 void gather_daemon(const Json& status, MachineFacts& facts) {
@@ -234,7 +239,7 @@ void gather_daemon(const Json& status, MachineFacts& facts) {
   gather_storage(field(status, "storage"), facts);
   const Json& cluster = field(status, "cluster");
   facts.is_alone = !cluster.is_object();
-  facts.has_lone_gap = field(status, "gap_since").is_number();
+  facts.folders = gather_folders(facts.is_alone ? status : cluster);
   if (facts.is_alone) return;
   const auto text = [&cluster](const char* key) {
     return field(cluster, key).is_string() ? as_text(field(cluster, key)) : std::string();

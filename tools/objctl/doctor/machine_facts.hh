@@ -94,9 +94,15 @@ struct MessageFact {
 
 // What objd has heard of the whole cluster.
 struct GapFact {
-  uint64_t node = 0;
-  bool is_away = false;
-  std::string folders;  // empty: all
+  uint64_t away = 0;   // a node that may yet return with the files
+  std::string folder;  // empty: all
+};
+
+struct FolderFacts {
+  std::vector<GapFact> gaps{};
+  // What killed writers of release 0.5 have left.
+  std::vector<std::string> nameless_scopes{};
+  bool has_intents = false;
 };
 
 struct ClusterFact {
@@ -116,15 +122,14 @@ struct ClusterFact {
   EtcdFact etcd{};
   DirectFact direct{};
   MessageFact messages{};
-  std::vector<GapFact> gaps{};
 };
 
 // Nothing, in an optional, means: this could not be found out.
 struct MachineFacts {
   // The daemon.
-  std::string socket;            // where objctl was told to look; empty: the default place
-  std::string daemon_absent;     // why none answers; empty: one does
-  bool has_lone_gap = false;     // it is alone, and has lost its memory beside its storage
+  std::string socket;         // where objctl was told to look; empty: the default place
+  std::string daemon_absent;  // why none answers; empty: one does
+  FolderFacts folders{};
   bool is_daemon_there = false;  // something has the socket, though it does not answer us
   std::optional<SocketRefusal> refusal;
   std::string arena_pages;               // what the running one's arena is made of; empty: unknown

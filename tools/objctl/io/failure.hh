@@ -15,9 +15,10 @@ namespace objctl {
 enum ExitCode : int { kExitOk = 0, kExitFailed = 1, kExitUsage = 2, kExitNoDaemon = 3 };
 
 struct Failure {
-  int status;         // enum obj_error
-  std::string what;   // what was being done, e.g. "get name:model"
-  std::string cause;  // a sentence
+  int status;                     // enum obj_error
+  std::string what;               // what was being done, e.g. "get name:model"
+  std::string cause;              // a sentence
+  bool may_have_changed = false;  // as obj_outcome_unknown(); only writes set it
 };
 
 // A status goes with the text, because the exit code and the JSON of an error depend on it.

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/io/folder_reader.hh"
 
+#include <sys/stat.h>
+
 #include <algorithm>
-#include <array>
 #include <string_view>
 
 #include "base/containers/take_front.hh"
@@ -19,7 +20,7 @@ constexpr size_t kFilesAheadMax = 1024;
 constexpr int32_t kChunkMs = 2000;
 
 bool is_small(const StoredFile& file) {
-  return !file.has_parts() && file.manifest.size_bytes < kCopiedBytesMin;
+  return file.part_bytes == 0 && file.size_bytes < kCopiedBytesMin;
 }
 
 int is_interrupted(void* /*context*/) { return Interruption::noted() ? 1 : 0; }
@@ -41,14 +42,14 @@ Outcome<void> FolderReader::read(StoredFolder::const_iterator file,
   if (is_small(stored) && !ahead_.contains(&stored)) read_ahead(file, end);
   if (const auto read = ahead_.extract(&stored)) return sink(read.mapped());
   ahead_.clear();
-  const uint64_t size_bytes = stored.manifest.size_bytes;
-  const uint64_t part_bytes = stored.has_parts() ? stored.manifest.part_bytes : size_bytes;
-  for (uint64_t offset = 0; offset < size_bytes;) {
-    const uint64_t part_end = offset + std::min(part_bytes, size_bytes - offset);
+  const uint64_t part_bytes = stored.part_bytes != 0 ? stored.part_bytes : stored.size_bytes;
+  const obj_item item = stored.item();
+  for (uint64_t offset = 0; offset < stored.size_bytes;) {
+    const uint64_t part_end = offset + std::min(part_bytes, stored.size_bytes - offset);
+    obj_id id = stored.object.id;
+    const bool is_part = obj_file_part(&item, offset / part_bytes, &id) == OBJ_OK;
     OBJ_TRY(const bool is_done,
-            stored.has_parts()
-                ? read_copy(stored.part(offset / part_bytes).id, part_end - offset, 0, sink)
-                : read_copy(stored.object.id, size_bytes, stored.version, sink));
+            read_copy(id, part_end - offset, is_part ? 0 : stored.version, sink));
     while (!is_done && offset < part_end) {
       const auto chunk = std::span(buffer_).first(std::min(buffer_.size(), part_end - offset));
       OBJ_DO(files_.read(stored, offset, chunk));
@@ -67,10 +68,10 @@ void FolderReader::read_ahead(StoredFolder::const_iterator file, StoredFolder::c
   std::vector<uint64_t> versions;
   for (std::span rest(buffer_); file != end && ranges.size() < kFilesAheadMax; ++file) {
     const StoredFile& stored = file->second;
-    if (!is_small(stored) || stored.manifest.size_bytes > rest.size()) break;
+    if (!is_small(stored) || stored.size_bytes > rest.size()) break;
     obj_range& range = ranges.emplace_back();
     range.id = stored.object.id;
-    range.size_bytes = stored.manifest.size_bytes;
+    range.size_bytes = stored.size_bytes;
     range.buffer = rest.data();
     rest = rest.subspan(range.size_bytes);
     wanted.push_back(&stored);
@@ -107,10 +108,10 @@ Outcome<bool> FolderReader::read_copy(const obj_id& id, uint64_t size_bytes, uin
   const auto ask = [&](obj_request** request) {
     return obj_view_version_async(client, &view, &got, request);
   };
-  bool is_open = false;  // objd has not answered, so the request still borrows `view`
-  Outcome<void> read = await_request(client, "get", timeout_ms, get, &is_open);
-  if (read && version != 0) read = await_request(client, "get", 0, ask, &is_open);
-  if (is_open) return std::unexpected(read.error());
+  Outcome<void> read = await_request(client, "get", timeout_ms, get);
+  if (read && version != 0) read = await_request(client, "get", 0, ask);
+  // objd has not answered, so the request still borrows `view`.
+  if (!read && read.error().may_have_changed) return std::unexpected(read.error());
   const bool is_right = read && got == version && view.data_bytes == size_bytes;
   std::span rest(static_cast<const std::byte*>(view.data), is_right ? size_bytes : 0);
   while (read && !rest.empty()) read = sink(obj::take_front(rest, kFolderChunkBytes));
@@ -119,20 +120,12 @@ Outcome<bool> FolderReader::read_copy(const obj_id& id, uint64_t size_bytes, uin
   return is_right;
 }
 
-Outcome<bool> FolderReader::is_executable(const StoredFile& file) const {
-  if (file.metadata_bytes != kExecutableTag.size()) return false;
-  std::array<char, kExecutableTag.size()> tag{};
-  obj_range range = {};
-  range.id = file.object.id;
-  range.size_bytes = tag.size();
-  range.buffer = tag.data();
-  obj_range_options how = OBJ_RANGE_OPTIONS_INIT;
-  how.flags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_METADATA;
-  how.is_cancelled = is_interrupted;
-  const int status =
-      obj_read_ranges(files_.client(), &range, 1, files_.timeout_ms().value_or(OBJ_FOREVER), &how);
-  if (status != OBJ_OK) return library_failure(status, "get " + file.object.spelling);
-  return std::string_view(tag.data(), tag.size()) == kExecutableTag;
+Outcome<mode_t> FolderReader::mode_of(const StoredFile& file) const {
+  constexpr std::string_view kExecutableTag = "objd:executable";  // metadata of release 0.5
+  if (file.mode != 0) return file.mode;
+  if (file.metadata_bytes != kExecutableTag.size()) return DEFFILEMODE;
+  OBJ_TRY(const std::string tag, files_.read_metadata(file));
+  return tag == kExecutableTag ? ACCESSPERMS : DEFFILEMODE;
 }
 
 }  // namespace objctl

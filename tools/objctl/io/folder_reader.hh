@@ -3,6 +3,8 @@
 // ones through copies in this node's free memory, which other nodes can read in turn.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -24,7 +26,8 @@ class FolderReader {
   // Passes the bytes of `file` to `sink`, in order. It may read the files up to `end` with it.
   Outcome<void> read(StoredFolder::const_iterator file, StoredFolder::const_iterator end,
                      const Sink& sink);
-  [[nodiscard]] Outcome<bool> is_executable(const StoredFile& file) const;
+  // Before the umask.
+  [[nodiscard]] Outcome<mode_t> mode_of(const StoredFile& file) const;
 
  private:
   void read_ahead(StoredFolder::const_iterator file, StoredFolder::const_iterator end);

@@ -37,6 +37,12 @@ uint64_t bytes_left(int fd) {
 
 }  // namespace
 
+std::unexpected<Failure> changed_meanwhile(const std::string& path) {
+  return std::unexpected(
+      Failure{OBJ_EINVAL, "put " + path,
+              "it has changed during the put: put it when its writer has finished, or put a copy"});
+}
+
 Spool::Spool(Spool&& other) noexcept
     : base_(std::exchange(other.base_, nullptr)),
       mapped_bytes_(std::exchange(other.mapped_bytes_, 0)),
@@ -84,6 +90,7 @@ Outcome<Input> Input::open(const std::string& path) {
 Input::Input(Descriptor file, std::string label)
     : file_(std::move(file)), label_(std::move(label)), size_bytes_(bytes_left(file_.get())) {
   has_size_ = size_bytes_ > 0;
+  (void)::fstat(file_.get(), &opened_);
 }
 
 Outcome<void> Input::measure(uint64_t size_bytes_max, Progress::Shown shown) {
@@ -96,9 +103,11 @@ Outcome<void> Input::measure(uint64_t size_bytes_max, Progress::Shown shown) {
   return {};
 }
 
-bool Input::is_executable() const {
-  struct stat about = {};
-  return ::fstat(file_.get(), &about) == 0 && (about.st_mode & S_IXUSR) != 0;
+// The files of /proc have no size, and times that mean nothing.
+Outcome<void> Input::check_unchanged() const {
+  struct stat now = {};
+  if (mode() == 0 || (is_spooled_ && size_bytes_ > 0) || ::fstat(file_.get(), &now) != 0) return {};
+  return FileStamp::of(now) == FileStamp::of(opened_) ? Outcome<void>() : changed_meanwhile(label_);
 }
 
 Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progress) {

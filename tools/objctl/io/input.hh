@@ -2,6 +2,8 @@
 // tools/objctl/io/input.hh -- the bytes that become an object: a file, or standard input.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -13,6 +15,22 @@
 #include "tools/objctl/term/progress.hh"
 
 namespace objctl {
+
+// What tells one content of a file from the next.
+struct FileStamp {
+  static FileStamp of(const struct stat& about) {
+    return {about.st_ino, about.st_size, about.st_mtim.tv_sec, about.st_mtim.tv_nsec};
+  }
+  friend bool operator==(const FileStamp&, const FileStamp&) = default;
+
+  ino_t inode = 0;
+  off_t size_bytes = 0;
+  time_t seconds = 0;
+  int64_t nanoseconds = 0;
+};
+
+// The failure of a put whose source has changed.
+std::unexpected<Failure> changed_meanwhile(const std::string& path);
 
 // An anonymous mapping that grows by moving its pages, not its bytes.
 class Spool {
@@ -50,7 +68,10 @@ class Input {
   // False before measure() where that has to collect.
   bool has_size() const { return has_size_; }
   uint64_t size_bytes() const { return size_bytes_; }
-  bool is_executable() const;
+  // That of a regular file; else 0.
+  uint32_t mode() const { return S_ISREG(opened_.st_mode) ? opened_.st_mode : 0; }
+  // Fails if a regular file has been written to since open().
+  Outcome<void> check_unchanged() const;
   const std::string& label() const { return label_; }
 
   // Fills `destination` with the next bytes. A file that has become shorter is a failure.
@@ -65,6 +86,7 @@ class Input {
 
   Descriptor file_;
   std::string label_;  // for people
+  struct stat opened_ = {};
   bool has_size_ = false;
   uint64_t size_bytes_ = 0;
   Spool spool_;  // holds size_bytes_ bytes if is_spooled_

@@ -1,24 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/io/local_folder.hh -- the names under which a local folder's files are stored.
+// tools/objctl/io/local_folder.hh -- the files of a local folder, by the names that they are stored
+// under.
 #pragma once
 
 #include <cstdint>
-#include <set>
+#include <map>
 #include <string>
 
-#include "tools/objctl/io/failure.hh"
+#include "tools/objctl/io/input.hh"
 
 namespace objctl {
 
 struct LocalFolder {
-  // Links to folders may add so many paths to those that exist.
-  static constexpr uint64_t kLinkedPathsMax = 1'000'000;
+  // A file, an empty folder or a symbolic link.
+  struct Entry {
+    friend bool operator==(const Entry&, const Entry&) = default;
 
-  // Follows symbolic links, since a model in a Hugging Face cache consists of them. It skips the
-  // marks that the get of an older release has written as folders.
+    uint32_t mode = 0;  // without the rights of those whom a folder above it keeps out
+    FileStamp stamp{};  // of a file
+    std::string link{};
+  };
+
+  // Follows the links to files, since a model in a Hugging Face cache consists of them. It skips
+  // what an unfinished get has left.
   static Outcome<LocalFolder> scan(const std::string& path, const std::string& prefix);
 
-  std::set<std::string> names;  // of files and of empty folders
+  std::map<std::string, Entry> entries;  // the name of a folder ends in a slash
   uint64_t size_bytes = 0;
   uint64_t file_count = 0;
 };

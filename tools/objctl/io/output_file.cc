@@ -13,7 +13,6 @@
 namespace objctl {
 namespace {
 
-constexpr mode_t kNewFileMode = 0666;  // less the umask
 constexpr int kNameAttemptsMax = 100;
 constexpr size_t kStemBytesMax = 200;  // leaves room for a suffix within NAME_MAX
 
@@ -53,20 +52,6 @@ Destination resolved(std::string path) {
   return {path};
 }
 
-// Owner, group and mode, as far as we may: nothing must run with rights of an owner that it did not
-// have.
-void take_after(const struct stat& old, int fd) {
-  constexpr auto kSameOwner = static_cast<uid_t>(-1);
-  struct stat now = {};
-  const bool has_group =
-      ::fchown(fd, old.st_uid, old.st_gid) == 0 || ::fchown(fd, kSameOwner, old.st_gid) == 0;
-  if (::fstat(fd, &now) != 0) return;
-  mode_t mode = old.st_mode & 0777;
-  if (now.st_uid == old.st_uid) mode |= old.st_mode & S_ISUID;
-  if (has_group) mode |= old.st_mode & (S_ISGID | S_ISVTX);
-  ::fchmod(fd, mode);
-}
-
 // A name beside `target` that nothing has, by all likelihood.
 std::string name_beside(const std::string& target, int attempt) {
   const size_t start = target.rfind('/') == std::string::npos ? 0 : target.rfind('/') + 1;
@@ -80,6 +65,21 @@ bool has_no_nameless_files(int system_errno) {
 
 }  // namespace
 
+// Nothing must run with the rights of an owner that it did not have.
+void take_after(const struct stat& old, int fd, mode_t mode) {
+  constexpr auto kSameOwner = static_cast<uid_t>(-1);
+  struct stat now = {};
+  const bool has_group =
+      ::fchown(fd, old.st_uid, old.st_gid) == 0 || ::fchown(fd, kSameOwner, old.st_gid) == 0;
+  if (::fstat(fd, &now) != 0) return;
+  mode_t taken = (old.st_mode & ACCESSPERMS) | (((old.st_mode & 0444) >> 2) & mode);
+  if ((mode & S_IRGRP) == 0) taken &= ~mode_t{S_IRWXG};
+  if ((mode & S_IROTH) == 0) taken &= ~mode_t{S_IRWXO};
+  if (now.st_uid == old.st_uid) taken |= old.st_mode & S_ISUID;
+  if (has_group) taken |= old.st_mode & (S_ISGID | S_ISVTX);
+  ::fchmod(fd, taken);
+}
+
 OutputFile::OutputFile(OutputFile&& other) noexcept
     : file_(std::move(other.file_)),
       label_(std::move(other.label_)),
@@ -90,40 +90,43 @@ OutputFile::~OutputFile() {
   if (!temporary_.empty()) ::unlink(temporary_.c_str());
 }
 
-Outcome<OutputFile> OutputFile::open(const std::string& path) {
+Outcome<OutputFile> OutputFile::open(const std::string& path, mode_t mode) {
   if (path == "-") return OutputFile(Descriptor(STDOUT_FILENO), "standard output");
   struct stat about = {};
   const bool is_there = ::stat(path.c_str(), &about) == 0;
   const Destination destination = resolved(path);
   const int own = destination.descriptor;
   if (own >= 0 && own <= STDERR_FILENO) return OutputFile(Descriptor(own), path);
-  if (own < 0 && (!is_there || S_ISREG(about.st_mode))) return replace(destination.path, path);
+  if (own < 0 && (!is_there || S_ISREG(about.st_mode)))
+    return replace(destination.path, path,
+                   S_ISREG(mode) ? (mode & ACCESSPERMS) | S_IWUSR : DEFFILEMODE);
   Descriptor direct(own < 0 ? ::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOCTTY)
                             : ::fcntl(own, F_DUPFD_CLOEXEC, 0));
   if (!direct.is_open()) return system_failure(errno, path);
   return OutputFile(std::move(direct), path);
 }
 
-Outcome<OutputFile> OutputFile::replace(const std::string& path, const std::string& label) {
+Outcome<OutputFile> OutputFile::replace(const std::string& path, const std::string& label,
+                                        mode_t mode) {
   // The rename below needs leave to write the folder, not the file; a file that is write-protected
   // stays protected all the same.
   if (::access(path.c_str(), W_OK) != 0 && errno != ENOENT) return system_failure(errno, label);
   constexpr int kNameless = O_TMPFILE | O_WRONLY | O_CLOEXEC;
-  Descriptor nameless(::open(folder_of(path).c_str(), kNameless, kNewFileMode));
+  Descriptor nameless(::open(folder_of(path).c_str(), kNameless, mode));
   if (!nameless.is_open() && !has_no_nameless_files(errno)) return system_failure(errno, label);
   OutputFile output(std::move(nameless), label);
   output.target_ = path;
-  if (!output.file_.is_open()) OBJ_DO(output.open_named());
+  if (!output.file_.is_open()) OBJ_DO(output.open_named(mode));
   struct stat old = {};
-  if (::lstat(path.c_str(), &old) == 0 && S_ISREG(old.st_mode)) take_after(old, output.fd());
+  if (::lstat(path.c_str(), &old) == 0 && S_ISREG(old.st_mode)) take_after(old, output.fd(), mode);
   return output;
 }
 
-Outcome<void> OutputFile::open_named() {
+Outcome<void> OutputFile::open_named(mode_t mode) {
   constexpr int kNew = O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC;
   for (int i = 0; i < kNameAttemptsMax; i++) {
     const std::string name = name_beside(target_, i);
-    file_ = Descriptor(::open(name.c_str(), kNew, kNewFileMode));
+    file_ = Descriptor(::open(name.c_str(), kNew, mode));
     if (file_.is_open()) {
       temporary_ = name;
       return {};
@@ -131,14 +134,6 @@ Outcome<void> OutputFile::open_named() {
     if (errno != EEXIST) break;
   }
   return system_failure(errno, label_);
-}
-
-Outcome<void> OutputFile::make_executable() const {
-  struct stat about = {};
-  if (::fstat(fd(), &about) != 0) return system_failure(errno, label_);
-  // Like cp, it accepts a file system without modes.
-  (void)::fchmod(fd(), (about.st_mode & 07777) | (about.st_mode & 0444) >> 2);
-  return {};
 }
 
 Outcome<void> OutputFile::commit(bool sync) {

@@ -2,12 +2,18 @@
 // tools/objctl/io/output_file.hh -- a file that is there whole or not at all.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <string>
 
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/failure.hh"
 
 namespace objctl {
+
+// Gives the file `fd` the owner and permissions of the file that it replaces, as far as this
+// process may. It gets no reader whom `mode` excludes, and the executable bits of that.
+void take_after(const struct stat& old, int fd, mode_t mode);
 
 // Bytes go to a nameless file in the target's folder, which commit() puts in the target's place at
 // once: readers see the old content or the new, and a process that is killed leaves nothing. Where
@@ -17,10 +23,8 @@ namespace objctl {
 // (/dev/stdout), is written to directly.
 class OutputFile {
  public:
-  // "-" is standard output. OBJ_ESYSTEM.
-  static Outcome<OutputFile> open(const std::string& path);
-  // Takes the place of whatever `path` is, and never writes through a link there.
-  static Outcome<OutputFile> replace(const std::string& path, const std::string& label);
+  // "-" is standard output. `mode` is that of the stored file, or 0. OBJ_ESYSTEM.
+  static Outcome<OutputFile> open(const std::string& path, mode_t mode = 0);
   OutputFile(OutputFile&& other) noexcept;
   OutputFile& operator=(OutputFile&&) = delete;
   // Without commit() nothing happened.
@@ -31,9 +35,6 @@ class OutputFile {
   // `label`: for people.
   const std::string& label() const { return label_; }
 
-  // Lets those run it who may read it.
-  Outcome<void> make_executable() const;
-
   // `sync`: the bytes and the name are on disk on return.
   Outcome<void> commit(bool sync);
 
@@ -41,7 +42,9 @@ class OutputFile {
   OutputFile(Descriptor file, std::string label)
       : file_(std::move(file)), label_(std::move(label)) {}
 
-  Outcome<void> open_named();
+  static Outcome<OutputFile> replace(const std::string& path, const std::string& label,
+                                     mode_t mode);
+  Outcome<void> open_named(mode_t mode);
   Outcome<void> give_name();
   Outcome<void> sync_folder() const;
 

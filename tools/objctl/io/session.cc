@@ -103,8 +103,7 @@ Outcome<std::string> Session::test_peer(const std::string& address, const std::s
 }
 
 Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
-                            const std::function<int(obj_request**)>& begin, bool* is_unknown,
-                            const std::function<Outcome<void>()>& guard) {
+                            const std::function<int(obj_request**)>& begin) {
   using std::chrono::steady_clock;
   constexpr int32_t kTickMs = 100;  // how often signals are looked for
   constexpr auto kCancelTime = std::chrono::seconds(1);
@@ -116,17 +115,15 @@ Outcome<void> await_request(obj_client* client, const std::string& what, int32_t
   while (request != nullptr && steady_clock::now() <= give_up_at) {
     status = obj_wait_all(client, &request, 1, kTickMs, nullptr);
     if (request == nullptr || !goes_on) continue;
-    if (guard) goes_on = guard();
     if (Interruption::noted()) goes_on = interrupted(what);
     if (goes_on) continue;
     obj_cancel(client, request);
     give_up_at = steady_clock::now() + kCancelTime;
   }
   if (request == nullptr && status == OBJ_OK) return {};
-  if (is_unknown != nullptr && (request != nullptr || obj_outcome_unknown() != 0))
-    *is_unknown = true;
-  if (!goes_on) return goes_on;
-  return request != nullptr ? unanswered(what) : library_failure(status, what);
+  if (goes_on) goes_on = request != nullptr ? unanswered(what) : library_failure(status, what);
+  goes_on.error().may_have_changed = request != nullptr || obj_outcome_unknown() != 0;
+  return goes_on;
 }
 
 void warn(const std::string& what, const std::string& text, const GlobalOptions& global) {

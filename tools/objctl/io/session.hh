@@ -64,12 +64,9 @@ class Session {
 
 // Runs the request that `begin` starts. A signal cancels it, since room may never come, and other
 // nodes may never answer. If objd is silent, the session still borrows the request's arguments.
-// `is_unknown` is set if the request has failed, but may have taken effect.
-// A failure of `guard`, which runs ten times a second, cancels the request.
+// A failure then has `may_have_changed`.
 Outcome<void> await_request(obj_client* client, const std::string& what, int32_t timeout_ms,
-                            const std::function<int(obj_request**)>& begin,
-                            bool* is_unknown = nullptr,
-                            const std::function<Outcome<void>()>& guard = {});
+                            const std::function<int(obj_request**)>& begin);
 
 // A line on standard error about a command that goes on.
 void warn(const std::string& what, const std::string& text, const GlobalOptions& global);

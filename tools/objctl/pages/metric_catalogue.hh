@@ -17,9 +17,10 @@ struct FieldMetric {
   const char* help;  // without backslashes and line ends
 };
 
-constexpr std::array<FieldMetric, 2> kDaemonMetrics = {{
+constexpr std::array<FieldMetric, 3> kDaemonMetrics = {{
     {"uptime_s", "objd_uptime_seconds", "Since objd started."},
     {"workers", "objd_workers", "Threads that may move bytes beside the core's."},
+    {"gap_count", "objd_gaps", "Folders that may lack files, on a node that is in no cluster."},
 }};
 
 constexpr std::array<FieldMetric, 5> kArenaMetrics = {{
@@ -242,7 +243,7 @@ constexpr std::array<FieldMetric, 7> kHealthMetrics = {{
     {"lost_objects", "objd_cluster_lost_objects",
      "Kept objects of the whole cluster that are lost, and were not put again or deleted."},
     {"gap_count", "objd_cluster_gaps",
-     "Nodes whose folders may lack files, since no directory has watched their loss."},
+     "Folders that may lack files, whose loss no directory has watched."},
     {"losses", "objd_cluster_losses_total", "Kept objects of the whole cluster declared lost."},
 }};
 
