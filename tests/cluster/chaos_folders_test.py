@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A get of a folder gives what finished puts have left, while puts, nodes and the directory die.
+"""A reader of a folder gets what its finished writers have left, or an error.
 
-Each round starts a put, a merge, two racing puts or a removal on random nodes, with a get beside it
-and perhaps a fault. The model is the set of states that finished commands can have left. OBJ_SEED
-chooses the rounds, and the argument their number.
+An episode begins with an empty folder. It runs puts, removals and gets by objctl, on the folder and
+on its subfolder, and the calls of objd:// for single files. step_library.c stops each objctl before
+each call, so the seed chooses the order of all steps. Between two steps writers are killed, and the
+directory and nodes crash, go away or lose storage. OBJ_SEED is the seed, and the argument the number
+of episodes.
 """
+import collections
+import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -13,122 +18,280 @@ import subprocess
 import sys
 import time
 
-from support import DEADLINE, Cluster, wait_until
+import objd
+import support
+from objd._files import Files
+from support import Cluster, wait_until
 from support.trees import read, write
 
-# Some sort before a put's mark, and the last is stored in parts.
-PATHS = ["-a", ".git/b", "c", "d/e", "d/f/g", *(f"many/{number}" for number in range(40)), "z"]
-SIZES = {"c": 300_000, "d/e": 2 << 20, "z": 17 << 20}
-GET_MS = "400"
+TOP = "models/m/"
+ROOTS = "", "s/"
+# The first sorts before all marks. A put of the larger ones is a step of its own.
+SIZES = {"-a": 100, "b": 300_000, "c": 100, "s/d": 300_000, "s/e": 300_000, "s/f": 100}
+WRITERS_MAX = 4
+WAIT_MS = 400
+
+
+def content(writer, path):
+    return f"{writer}:{path}:".encode().ljust(SIZES[path] + writer, b".")
+
+
+def writer_of(data):
+    """Also checks that the bytes are one whole version."""
+    writer, path, _ = data.split(b":")
+    assert data == content(int(writer), path.decode()), f"{len(data)} bytes are no written version"
+    return int(writer), path.decode()
+
+
+class Command:
+    """An objctl that takes one step at a time."""
+
+    def __init__(self, node, *words):
+        print(node.folder.name, *words, flush=True)
+        self.words, self.errors = words, node.folder / f"errors-{time.time_ns()}"
+        with open(self.errors, "w") as errors:
+            self.process = subprocess.Popen(
+                [*node.objctl, "--timeout", str(WAIT_MS), *map(str, words)],
+                stdout=subprocess.DEVNULL, stderr=errors,
+                env=os.environ | {"LD_PRELOAD": os.environ["STEP_LIBRARY"],
+                                  "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        self._await()
+
+    def _await(self):
+        found = os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        if found.si_code == os.CLD_STOPPED:
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        else:
+            print("  ends with", self.process.wait(), *self.words, self.errors.read_text()[:200])
+
+    def step(self, *signals):
+        for each in *signals, signal.SIGCONT:
+            os.kill(self.process.pid, each)
+        self._await()
+
+    @property
+    def status(self):
+        return self.process.returncode
+
+
+class Episode:
+    def __init__(self, run):
+        self.run, self.dice = run, run.dice
+        self.finished = []  # (root, files, is_sole), where a file is a path and its origin
+        self.open = []  # likewise, of writers that may have finished without saying so
+        self.has_crashed = False
+        self.singles = collections.defaultdict(set)  # what single calls have left at each path
+        self.running = {}  # each command with what its end means
+        self.writers = 0
+        self.is_calm = True  # no writer has failed, and nothing has crashed
+        self.options = self.dice.choice([[], [], ["--durable"], ["--replicas", "2"]])
+        self.sources = [self.choose_source() for _ in range(3)]
+
+    def choose_source(self):
+        root = self.dice.choice(ROOTS)
+        own = [path for path in SIZES if path.startswith(root)]
+        return root, self.dice.sample(own, self.dice.randint(1, len(own)))
+
+    def explains(self, root, got, writers):
+        for order in itertools.permutations(writers):
+            files = {}
+            for top, written, is_sole in order:
+                files = {path: origin for path, origin in files.items()
+                         if not (is_sole and path.startswith(top))} | written
+            if all(got.get(path) in {files.get(path), *self.singles[path]}
+                   for path in SIZES if path.startswith(root)):
+                return True
+        return False
+
+    def judge(self, root, tree, began):
+        """`tree` is empty if the folder was reported as absent. `began` writers had finished when
+        the reader began. Each other one shows as a whole or not at all."""
+        got = {root + path: writer_of(data) for path, data in tree.items()}
+        sure, others = self.finished[:began], self.finished[began:] + self.open
+        choices = (each for count in range(len(others) + 1)
+                   for each in itertools.combinations(others, count))
+        assert any(self.explains(root, got, [*sure, *each]) for each in choices), (
+            f"{got} follows from no order of {sure} and some of {others}")
+        self.run.tally["whole" if got else "absent"] += 1
+
+    def start_writer(self):
+        self.writers += 1
+        writer, (root, paths) = next(self.run.numbers), self.dice.choice(self.sources)
+        how = self.dice.choice([[], ["--replace"], ["--replace"], ["--delete"], ["--delete"], None])
+        if how is None:
+            paths, words = [], ["rm", "--prefix", TOP + root]
+        else:
+            source = write(self.run.scratch / f"put-{writer}",
+                           {path[len(root):]: content(writer, path) for path in paths})
+            words = ["put", source, "--name", TOP + root, *how, *self.options]
+        result = root, {path: (writer, path) for path in paths}, how in (None, ["--delete"])
+        self.open.append(result)
+
+        def end(status):
+            self.is_calm &= status == 0
+            self.run.tally["killed" if status < 0 else "refused writers" if status else "done"] += 1
+            if status == 0 or (status > 0 and not self.has_crashed):
+                self.open.remove(result)
+            if status == 0:
+                self.finished.append(result)
+
+        self.add(Command(self.run.any_node(), *words), end)
+
+    def start_get(self, must_succeed=False):
+        """It may show any state from its start to its end."""
+        root, target = self.dice.choice(ROOTS), self.run.scratch / f"get-{next(self.run.numbers)}"
+        command = Command(self.run.any_node(), "get", f"name:{TOP}{root}", target, "--if-exists",
+                          "--json")
+        began = len(self.finished)
+
+        def end(status):
+            is_absent = "OBJ_ENOTFOUND" in command.errors.read_text()
+            assert target.exists() == (status == 0)
+            assert status == 0 or is_absent or not must_succeed, "a whole folder was refused"
+            if status != 0 and not is_absent:
+                self.run.tally["refused readers"] += 1
+                return
+            self.judge(root, read(target) if status == 0 else {}, began)
+
+        self.add(command, end)
+
+    def add(self, command, end):
+        self.running[command] = end
+        self.advance(command, 0)
+
+    def advance(self, command, steps, *signals):
+        for _ in range(steps):
+            if command.status is None:
+                command.step(*signals)
+        if command.status is not None:
+            self.running.pop(command)(command.status)
+
+    def call_for_one_file(self):
+        files = Files(self.run.any_node().store, timeout=WAIT_MS / 1000, part_size=200_000,
+                      durable="--durable" in self.options)
+        path, other = self.dice.sample(sorted(SIZES), 2)
+        call = self.dice.choice(["write", "write", "remove", "rename", "read", "list"])
+        print("objd://", call, path, other, flush=True)
+        with contextlib.suppress(objd.Error, FileNotFoundError):
+            if call == "write":
+                self.singles[path].add((writer := next(self.run.numbers), path))
+                files.write(TOP + path, content(writer, path))
+            elif call == "remove":
+                self.singles[path].add(None)
+                files.remove(TOP + path)
+            elif call == "list":
+                self.judge("", {str(each.name)[len(TOP):]: files.read_newest(each.name, None, None)
+                                for each in files.entries(TOP)}, len(self.finished))
+            else:
+                data = files.read(file := files.need(TOP + path), None, None)
+                assert len(data) == file.entry.size and writer_of(data)
+                if call == "rename":
+                    self.singles[path].add(None)
+                    self.singles[other].add(writer_of(data))
+                    files.move(TOP + path, TOP + other)
+            self.run.tally["calls for one file"] += 1
+
+    def play(self, has_faults):
+        for _ in range(30):
+            luck = self.dice.random()
+            writers = [each for each in self.running if each.words[0] != "get"]
+            if luck < 0.2 and self.writers < WRITERS_MAX:
+                self.start_writer()
+            elif luck < 0.38 and self.writers and len(self.running) < 5:
+                self.start_get()
+            elif 0.38 <= luck < 0.43 and writers:
+                how = self.dice.choice([signal.SIGKILL, signal.SIGTERM])
+                self.advance(self.dice.choice(writers), 1, how)
+            elif 0.43 <= luck < 0.47:
+                self.call_for_one_file()
+            elif 0.47 <= luck < 0.55 and has_faults and self.writers > 1:
+                self.has_crashed, self.is_calm = True, False
+                has_faults = self.run.cause_fault()
+            if self.running:
+                self.advance(self.dice.choice([*self.running]), self.dice.choice([1, 1, 2, 3, 30]))
+        while self.running:
+            self.advance(self.dice.choice([*self.running]), self.dice.choice([1, 3, 30]))
+        self.run.bring_back()
+        for _ in range(2):
+            self.start_get(must_succeed=self.is_calm)
+            while self.running:
+                self.advance(next(iter(self.running)), 30)
 
 
 class Run:
     def __init__(self, seed, cluster):
-        self.dice, self.folder = random.Random(seed), cluster.folder
-        cluster.reserve_directories()
+        self.dice, self.scratch = random.Random(seed), cluster.folder / "scratch"
+        self.directory = cluster.add_directory(node_loss_timeout_s=2, lease_ms=500)
         self.nodes = [cluster.add(has_storage=True, ready_by="nodes") for _ in range(3)]
-        self.states = [{}]  # each maps a path to the number of its put
-        self.must_replace_all = False  # a node has died, perhaps with the mark of a put
-        self.puts = 0
-        self.tally = dict.fromkeys(["whole", "refused", "killed puts", "killed nodes"], 0)
+        self.away = None
+        self.numbers = itertools.count(1)
+        self.tally = collections.Counter()
 
-    def start(self, *words):
-        print(*words, flush=True)
-        return subprocess.Popen([*self.dice.choice(self.nodes).objctl, *map(str, words)],
-                                stdout=subprocess.DEVNULL)
+    def any_node(self):
+        return self.dice.choice([node for node in self.nodes if node is not self.away])
 
-    def start_put(self, how):
-        """Returns the process and its files. All puts share one file, so racing ones conflict."""
-        self.puts += 1
-        share = 0.8 if how == "--delete" else 0.3
-        files = {path: self.puts for path in PATHS if self.dice.random() < share}
-        files["+"] = self.puts
-        source = write(self.folder / f"put-{self.puts}",
-                       {path: content(path, self.puts) for path in files})
-        return self.start("--timeout", 3000, "put", source, "--name", "models/m", how), files
+    def await_leader(self):
+        wait_until(lambda: all(node.works("ls", "--partial", "--limit", "1")
+                               for node in self.nodes if node is not self.away))
 
-    def start_get(self):
-        target = self.folder / f"get-{time.time_ns()}"
-        return self.start("--timeout", GET_MS, "get", "name:models/m/", target), target
-
-    def judge(self, get, target, states):
-        """Returns whether the get has succeeded."""
-        if get.wait(4 * DEADLINE) != 0:
-            assert not target.exists()
-            self.tally["refused"] += 1
+    def cause_fault(self):
+        """Returns whether the episode may have another one."""
+        if self.away:
+            self.bring_back()
             return False
-        tree = read(target)
-        shutil.rmtree(target)
-        got = {path: int(data.split(b":")[0]) for path, data in tree.items()}
-        assert got in states, f"{got} is none of {states}"
-        assert all(data == content(path, got[path]) for path, data in tree.items())
-        self.tally["whole"] += 1
-        return True
+        node = self.any_node()
+        fault = self.dice.choice(["leader", "node", "both", "both", "away", "away", "wipe"])
+        print("fault:", fault, node.folder.name, flush=True)
+        self.tally["faults"] += 1
+        if fault != "node":
+            self.directory.kill()
+        if fault != "leader":
+            node.kill()
+        if fault == "wipe":
+            shutil.rmtree(node.folder / "spill")
+            (node.folder / "spill").mkdir()
+        if fault != "node":
+            self.directory.start()
+        if fault == "away":
+            self.away = node
+        elif fault != "leader":
+            node.start()
+        self.await_leader()
+        return fault == "away"
 
-    def start_commands(self):
-        """Returns each process with the states that its success leaves."""
-        roll = self.dice.random()
-        if roll < 0.1:
-            return [(self.start("rm", "--prefix", "models/m/"), [{}])]
-        if roll < 0.6 and not self.must_replace_all:
-            put, files = self.start_put("--replace")
-            return [(put, [state | files for state in self.states])]
-        puts = [self.start_put("--delete") for _ in range(2 if roll > 0.85 else 1)]
-        return [(put, [files]) for put, files in puts]
+    def bring_back(self):
+        if self.away:
+            print("node", self.away.folder.name, "returns", flush=True)
+            self.away, node = None, self.away
+            node.start()
+            self.await_leader()
 
-    def play_round(self):
-        commands = self.start_commands()
-        after = [state for _, states in commands for state in states]
-        time.sleep(self.dice.random() * 0.04)
-        get = self.start_get()
-        time.sleep(self.dice.random() * 0.02)
-        if is_hit := self.dice.random() < 0.35:
-            commands[0][0].send_signal(self.dice.choice([signal.SIGKILL, signal.SIGTERM]))
-        elif is_hit := self.dice.random() < 0.1:
-            self.kill_a_node()
-        codes = [process.wait(4 * DEADLINE) for process, _ in commands]
-        self.tally["killed puts"] += codes[0] < 0
-        self.judge(*get, self.states + after)
-        self.states = after if codes == [0] else self.states + after
-        is_clean = codes == [0] and not is_hit and len(after) == 1 and "--replace" not in (
-            commands[0][0].args)
-        assert is_hit or len(codes) > 1 or codes == [0] or self.must_replace_all, codes
-        self.must_replace_all &= not is_clean
-        is_whole = self.judge(*self.start_get(), self.states)
-        assert is_whole or not is_clean or after == [{}], "a whole folder was refused"
-        if self.dice.random() < 0.12:
-            self.kill_a_node()
-            self.judge(*self.start_get(), self.states)
-        for number in range(self.puts, self.puts - 2, -1):
-            shutil.rmtree(self.folder / f"put-{number}", ignore_errors=True)
-
-    def kill_a_node(self):
-        """The first one runs the directory."""
-        node = self.dice.choice([self.nodes[0], *self.nodes])
-        print("kill node", self.nodes.index(node), flush=True)
-        node.kill()
-        node.start()
-        self.must_replace_all = True
-        self.tally["killed nodes"] += 1
-        wait_until(lambda: all(each.works("ls", "--partial", "--limit", "1")
-                               for each in self.nodes))
-
-
-def content(path, put):
-    return f"{put}:{path}".encode().ljust(SIZES.get(path, 100), bytes([put % 256]))
+    def clear(self):
+        node = self.any_node()
+        node.run("rm", "--prefix", TOP)
+        wait_until(lambda: not node.store.list() and not node.report("scopes")["scopes"],
+                   what="the end of all parts, scopes, marks and gaps")
+        shutil.rmtree(self.scratch, ignore_errors=True)
 
 
 def main():
     given = os.environ.get("OBJ_SEED", "1")
     seed = random.SystemRandom().getrandbits(32) if given == "random" else int(given)
     print(f"OBJ_SEED={seed}")
-    with Cluster(object_store_memory="32M", node_loss_timeout_s=2, net_devices="lo",
+    with Cluster(transport=support.TRANSPORT, object_store_memory="32M", net_devices="lo",
                  poll_us=0) as cluster:
         run = Run(seed, cluster)
-        for _ in range(int(sys.argv[1]) if sys.argv[1:] else 60):
-            run.play_round()
-    print(run.tally)
-    assert all(run.tally.values()), "the run has shown too little"
+        for number in range(int(sys.argv[1]) if sys.argv[1:] else 60):
+            print("episode", number, flush=True)
+            episode = Episode(run)
+            try:
+                episode.play(has_faults=number % 4 == 3)
+            finally:
+                for command in episode.running:
+                    command.process.kill()
+            run.clear()
+    print(dict(run.tally))
+    assert len(run.tally) == 8, "the run has shown too little"
 
 
 if __name__ == "__main__":

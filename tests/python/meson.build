@@ -6,7 +6,10 @@ endif
 other_kernel = shared_module('other_kernel', 'other_kernel.c')
 early_library = shared_module('early_library', 'early_library.c', dependencies: threads)
 stepped_clock = shared_module('stepped_clock', 'stepped_clock.c')
-python_test_env = environment({'EARLY_LIBRARY': early_library.full_path(),
+step_library = shared_module('step_library', '../cluster/step_library.c',
+  include_directories: obj_headers, dependencies: dependency('dl'))
+python_test_env = environment({'STEP_LIBRARY': step_library.full_path(),
+                               'EARLY_LIBRARY': early_library.full_path(),
                                'OTHER_KERNEL': other_kernel.full_path(),
                                'STEPPED_CLOCK': stepped_clock.full_path(),
                                'PYTHONPATH': ':'.join(meson.project_build_root() / 'python',
@@ -52,7 +55,7 @@ endforeach
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
   env: python_test_env, depends: [python_package, objd, objdir, objctl], suite: 'cluster', timeout: 400)
 test('cluster/chaos_folders', package_python, args: files('../cluster/chaos_folders_test.py'),
-  env: python_test_env, depends: [python_package, objd, objctl], suite: 'cluster', timeout: 400)
+  env: python_test_env, depends: [python_package, objd, objdir, objctl, step_library], suite: 'cluster', timeout: 400)
 chaos_streams = files('../cluster/chaos_streams_test.py')
 options = {'env': python_test_env, 'depends': [python_package, objd, objdir, objctl], 'timeout': 400}
 test('cluster/chaos_streams', package_python, args: chaos_streams, suite: 'cluster', kwargs: options)
