@@ -169,7 +169,7 @@ class Files:
             item = _core.FileItem(self.store, name, partial) if name else None
         except NotFoundError:
             return None
-        return item and File(name, Entry(*item.fields), item)
+        return None if item is None else File(name, Entry(*item.fields), item)
 
     def _patiently(self, name: str, attempt: Callable[[], _T]) -> _T:
         """Repeats the attempt while its folder is unfinished, or has files on a silent node."""

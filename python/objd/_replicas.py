@@ -47,7 +47,8 @@ class Replicas:
         while self._may_fall() and seconds < deadline.left():
             attempt = Deadline(seconds / 2)
             try:
-                return call(self.count, seconds)
+                call(self.count, seconds)
+                return
             except (StoreFullError, TimedOutError, UnavailableError) as error:
                 has_waited = attempt.left() == 0
                 if error.outcome_unknown or not (self.reconsider(store, error) or has_waited):

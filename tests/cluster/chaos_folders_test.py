@@ -4,8 +4,8 @@
 An episode begins with an empty folder. It runs puts, removals and gets by objctl, on the folder and
 on its subfolder, and the calls of objd:// for single files. step_library.c stops each objctl before
 each call, so the seed chooses the order of all steps. Between two steps writers are killed, and the
-directory and nodes crash, go away or lose storage. OBJ_SEED is the seed, and the argument the number
-of episodes.
+directory and nodes crash, go away or lose storage. OBJ_SEED is the seed, and the argument the
+number of episodes.
 """
 import collections
 import contextlib

@@ -13,7 +13,6 @@ from torch.distributed.tensor import Shard
 import objd
 import support
 from leftovers import scopes
-from leftovers import scopes
 from objd._files import Files
 from objd.torch import CheckpointReader, CheckpointWriter
 from objd.torch._tensor_reads import TensorReads
