@@ -83,9 +83,9 @@ void MemberService::on_epoch() {
     });
     if (record.owes_log) removals_.set_cursor(record.node, record.log_cursor);
   }
-  for (const auto& [node, life] : folders_.on_epoch()) {
-    if (members_.is_member(node))
-      update(node, [&](Members::Entry& entry) { entry.record.life = life; });
+  for (const auto& each : folders_.on_epoch()) {
+    if (members_.is_member(each.first))
+      update(each.first, [&](Members::Entry& entry) { entry.record.life = each.second; });
   }
   had_members_ = !members_.all().empty() || !members_.former().empty();
   count_unaccounted();

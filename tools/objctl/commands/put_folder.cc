@@ -24,7 +24,7 @@ std::string mark_of(const std::string& prefix, const LocalFolder& local, bool is
   if (is_sole) return prefix + std::string(obj::kSoleMark);
   std::string key;
   for (const std::string& name : std::views::keys(local.entries))
-    key = id_text(object_named(key + name).id);
+    key = id_text(object_named(key.append(name)).id);
   return prefix + std::string(obj::kMarkPrefix) + key.substr(0, 16) + "/";
 }
 

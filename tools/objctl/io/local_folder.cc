@@ -41,7 +41,7 @@ Outcome<void> add_local(const std::string& path, const std::string& name, mode_t
          each.increment(problem)) {
       const std::string own = each->path().filename();
       if (!own.starts_with(TargetFolder::kHiddenPrefix))
-        OBJ_DO(add_local(each->path(), name + "/" + own, allowed, false, local));
+        OBJ_DO(add_local(each->path(), (name + "/").append(own), allowed, false, local));
     }
     if (local.entries.size() == before && !obj::is_mark(name + "/"))
       local.entries[name + "/"] = {about.st_mode & allowed};
