@@ -5,7 +5,7 @@ An episode begins with an empty folder. It runs puts, removals and gets by objct
 on its subfolder, and the calls of objd:// for single files. step_library.c stops each objctl before
 each call, so the seed chooses the order of all steps. Between two steps writers are killed, and the
 directory and nodes crash, go away or lose storage. OBJ_SEED is the seed, and the argument the
-number of episodes.
+number of random episodes.
 """
 import collections
 import contextlib
@@ -30,6 +30,10 @@ ROOTS = "", "s/"
 SIZES = {"-a": 100, "b": 300_000, "c": 100, "s/d": 300_000, "s/e": 300_000, "s/f": 100}
 WRITERS_MAX = 4
 WAIT_MS = 400
+TO_THE_END = 99
+FAULTS = "leader", "node", "both", "both", "away", "away", "wipe"
+# `files` has the origin of each path. `after` writers had finished when this one began.
+Result = collections.namedtuple("Result", "root files is_sole after")
 
 
 def content(writer, path):
@@ -46,12 +50,12 @@ def writer_of(data):
 class Command:
     """An objctl that takes one step at a time."""
 
-    def __init__(self, node, *words):
+    def __init__(self, node, *words, wait_ms=WAIT_MS):
         print(node.folder.name, *words, flush=True)
         self.words, self.errors = words, node.folder / f"errors-{time.time_ns()}"
         with open(self.errors, "w") as errors:
             self.process = subprocess.Popen(
-                [*node.objctl, "--timeout", str(WAIT_MS), *map(str, words)],
+                [*node.objctl, "--timeout", str(wait_ms), *map(str, words)],
                 stdout=subprocess.DEVNULL, stderr=errors,
                 env=os.environ | {"LD_PRELOAD": os.environ["STEP_LIBRARY"],
                                   "ASAN_OPTIONS": "verify_asan_link_order=0"})
@@ -77,7 +81,7 @@ class Command:
 class Episode:
     def __init__(self, run):
         self.run, self.dice = run, run.dice
-        self.finished = []  # (root, files, is_sole), where a file is a path and its origin
+        self.finished = []  # each a Result
         self.open = []  # likewise, of writers that may have finished without saying so
         self.has_crashed = False
         self.singles = collections.defaultdict(set)  # what single calls have left at each path
@@ -85,17 +89,20 @@ class Episode:
         self.writers = 0
         self.is_calm = True  # no writer has failed, and nothing has crashed
         self.options = self.dice.choice([[], [], ["--durable"], ["--replicas", "2"]])
-        self.sources = [self.choose_source() for _ in range(3)]
+        self.sources = [self.choose_source() for _ in range(2)]
 
     def choose_source(self):
         root = self.dice.choice(ROOTS)
         own = [path for path in SIZES if path.startswith(root)]
-        return root, self.dice.sample(own, self.dice.randint(1, len(own)))
+        return root, self.dice.sample(own, self.dice.randint(2, min(len(own), 4)))
 
     def explains(self, root, got, writers):
         for order in itertools.permutations(writers):
+            if any(earlier not in order[:place] for place, each in enumerate(order)
+                   for earlier in self.finished[:each.after]):
+                continue
             files = {}
-            for top, written, is_sole in order:
+            for top, written, is_sole, _ in order:
                 files = {path: origin for path, origin in files.items()
                          if not (is_sole and path.startswith(top))} | written
             if all(got.get(path) in {files.get(path), *self.singles[path]}
@@ -114,17 +121,17 @@ class Episode:
             f"{got} follows from no order of {sure} and some of {others}")
         self.run.tally["whole" if got else "absent"] += 1
 
-    def start_writer(self):
+    def start_writer(self, how, root, paths, node=None):
         self.writers += 1
-        writer, (root, paths) = next(self.run.numbers), self.dice.choice(self.sources)
-        how = self.dice.choice([[], ["--replace"], ["--replace"], ["--delete"], ["--delete"], None])
-        if how is None:
+        writer = next(self.run.numbers)
+        if how == "rm":
             paths, words = [], ["rm", "--prefix", TOP + root]
         else:
             source = write(self.run.scratch / f"put-{writer}",
                            {path[len(root):]: content(writer, path) for path in paths})
-            words = ["put", source, "--name", TOP + root, *how, *self.options]
-        result = root, {path: (writer, path) for path in paths}, how in (None, ["--delete"])
+            words = ["put", source, "--name", TOP + root, *how.split(), *self.options]
+        result = Result(root, {path: (writer, path) for path in paths}, how in ("rm", "--delete"),
+                        len(self.finished))
         self.open.append(result)
 
         def end(status):
@@ -135,13 +142,13 @@ class Episode:
             if status == 0:
                 self.finished.append(result)
 
-        self.add(Command(self.run.any_node(), *words), end)
+        return self.add(Command(node or self.run.any_node(), *words), end)
 
-    def start_get(self, must_succeed=False):
+    def start_get(self, root, must_succeed=False):
         """It may show any state from its start to its end."""
-        root, target = self.dice.choice(ROOTS), self.run.scratch / f"get-{next(self.run.numbers)}"
+        target = self.run.scratch / f"get-{next(self.run.numbers)}"
         command = Command(self.run.any_node(), "get", f"name:{TOP}{root}", target, "--if-exists",
-                          "--json")
+                          "--json", wait_ms=10_000 if must_succeed else 60)
         began = len(self.finished)
 
         def end(status):
@@ -153,24 +160,37 @@ class Episode:
                 return
             self.judge(root, read(target) if status == 0 else {}, began)
 
-        self.add(command, end)
+        return self.add(command, end)
 
     def add(self, command, end):
         self.running[command] = end
-        self.advance(command, 0)
+        return command
 
     def advance(self, command, steps, *signals):
         for _ in range(steps):
             if command.status is None:
                 command.step(*signals)
-        if command.status is not None:
+                if command.status is None and command.words[0] != "get":
+                    self.glance()
+        if command.status is not None and command in self.running:
             self.running.pop(command)(command.status)
+            self.glance()
+
+    def glance(self):
+        """A reader that is quicker than any step, and does not wait."""
+        store = self.run.any_node().store
+        for root in ROOTS:
+            with contextlib.suppress(objd.Error, FileNotFoundError):
+                names = [each.name for each in Files(store, timeout=0).entries(TOP + root)]
+                files = Files(store, timeout=WAIT_MS / 1000)
+                self.judge(root, {name[len(TOP + root):]: files.read_newest(name, None, None)
+                                  for name in names}, len(self.finished))
 
     def call_for_one_file(self):
         files = Files(self.run.any_node().store, timeout=WAIT_MS / 1000, part_size=200_000,
                       durable="--durable" in self.options)
         path, other = self.dice.sample(sorted(SIZES), 2)
-        call = self.dice.choice(["write", "write", "remove", "rename", "read", "list"])
+        call = self.dice.choice(["write", "write", "remove", "rename", "read"])
         print("objd://", call, path, other, flush=True)
         with contextlib.suppress(objd.Error, FileNotFoundError):
             if call == "write":
@@ -179,9 +199,6 @@ class Episode:
             elif call == "remove":
                 self.singles[path].add(None)
                 files.remove(TOP + path)
-            elif call == "list":
-                self.judge("", {str(each.name)[len(TOP):]: files.read_newest(each.name, None, None)
-                                for each in files.entries(TOP)}, len(self.finished))
             else:
                 data = files.read(file := files.need(TOP + path), None, None)
                 assert len(data) == file.entry.size and writer_of(data)
@@ -192,30 +209,83 @@ class Episode:
             self.run.tally["calls for one file"] += 1
 
     def play(self, has_faults):
-        for _ in range(30):
+        """Each command runs to a random step, and rests there while others run."""
+        while self.writers < WRITERS_MAX:
             luck = self.dice.random()
-            writers = [each for each in self.running if each.words[0] != "get"]
-            if luck < 0.2 and self.writers < WRITERS_MAX:
-                self.start_writer()
-            elif luck < 0.38 and self.writers and len(self.running) < 5:
-                self.start_get()
-            elif 0.38 <= luck < 0.43 and writers:
-                how = self.dice.choice([signal.SIGKILL, signal.SIGTERM])
-                self.advance(self.dice.choice(writers), 1, how)
-            elif 0.43 <= luck < 0.47:
+            if luck < 0.5:
+                how = self.dice.choice(["", "--replace", "--replace", "--delete", "--delete", "rm"])
+                writer = self.start_writer(how, *self.dice.choice(self.sources))
+                self.advance(writer, self.dice.choice([1, 2, 3, 4, 5, 6, *[TO_THE_END] * 3]))
+                if self.dice.random() < 0.4:
+                    self.advance(writer, 1, self.dice.choice([signal.SIGKILL, signal.SIGTERM]))
+                    self.advance(writer, TO_THE_END)
+            elif luck < 0.7 and self.writers:
+                self.advance(self.start_get(self.dice.choice(ROOTS)), self.dice.choice([1, 1, 2, 3]))
+            elif 0.7 <= luck < 0.73:
                 self.call_for_one_file()
-            elif 0.47 <= luck < 0.55 and has_faults and self.writers > 1:
-                self.has_crashed, self.is_calm = True, False
-                has_faults = self.run.cause_fault()
-            if self.running:
-                self.advance(self.dice.choice([*self.running]), self.dice.choice([1, 1, 2, 3, 30]))
+            elif 0.73 <= luck < 0.85 and self.running:
+                self.advance(self.dice.choice([*self.running]), self.dice.choice([1, TO_THE_END]))
+            elif luck >= 0.85 and has_faults and self.writers:
+                has_faults = self.crash(self.dice.choice(FAULTS), self.run.any_node())
+
+    def crash(self, fault, node):
+        self.has_crashed, self.is_calm = True, False
+        return self.run.cause_fault(fault, node)
+
+    def finish(self):
         while self.running:
-            self.advance(self.dice.choice([*self.running]), self.dice.choice([1, 3, 30]))
+            self.advance(self.dice.choice([*self.running]), self.dice.choice([1, TO_THE_END]))
         self.run.bring_back()
-        for _ in range(2):
-            self.start_get(must_succeed=self.is_calm)
-            while self.running:
-                self.advance(next(iter(self.running)), 30)
+        self.advance(self.start_get("", must_succeed=self.is_calm), 10_000)
+
+    # Random episodes seldom reach these states, so each run also tries them at each step.
+
+    def put(self, how, root, paths, steps=TO_THE_END, node=None):
+        self.advance(writer := self.start_writer(how, root, paths.split(), node), steps)
+        return writer
+
+    def put_between_pages(self, steps):
+        self.put("", "", "b s/d s/e")
+        self.advance(self.start_get(""), steps)
+        self.put("", "", "-a s/f")
+
+    def remove_below_a_put(self, steps):
+        self.put("", "", "b s/d s/e", steps)
+        self.put("rm", "s/", "")
+
+    def put_above_a_sole_put(self, steps):
+        sole = self.put("--delete", "s/", "s/f", 1)
+        self.put("", "", "b s/d s/e", steps)
+        self.advance(sole, TO_THE_END)
+
+    def remove_beside_a_put(self, steps):
+        self.put("", "", "b s/d s/e", steps)
+        self.put("rm", "", "")
+
+    def interrupt_a_retry(self, steps):
+        self.advance(self.put("", "", "b s/d s/e", steps), 1, signal.SIGKILL)
+        self.advance(self.put("--replace", "", "b s/d s/e", 1), 1, signal.SIGTERM)
+
+    def crash_beside_a_put(self, steps):
+        holder, other, _ = self.run.nodes
+        self.options = []
+        self.put("", "", "b c", node=holder)
+        self.put("", "", "-a s/d s/e", steps, other)
+        self.crash("both", holder)
+
+    def replace_without_a_holder(self, steps):
+        holder, other, _ = self.run.nodes
+        self.options = ["--durable"]
+        self.put("", "", "b s/d", node=holder)
+        self.put("", "", "-a s/e", steps, other)
+        self.crash("away", holder)
+        self.put("--delete", "", "c s/f")
+
+
+OPENINGS = {Episode.put_between_pages: (1, 2), Episode.remove_below_a_put: range(1, 6),
+            Episode.put_above_a_sole_put: range(1, 6), Episode.remove_beside_a_put: range(1, 6),
+            Episode.interrupt_a_retry: (3, 4), Episode.crash_beside_a_put: (1, 5, TO_THE_END),
+            Episode.replace_without_a_holder: (3, TO_THE_END)}
 
 
 class Run:
@@ -234,13 +304,11 @@ class Run:
         wait_until(lambda: all(node.works("ls", "--partial", "--limit", "1")
                                for node in self.nodes if node is not self.away))
 
-    def cause_fault(self):
+    def cause_fault(self, fault, node):
         """Returns whether the episode may have another one."""
         if self.away:
             self.bring_back()
             return False
-        node = self.any_node()
-        fault = self.dice.choice(["leader", "node", "both", "both", "away", "away", "wipe"])
         print("fault:", fault, node.folder.name, flush=True)
         self.tally["faults"] += 1
         if fault != "node":
@@ -281,11 +349,15 @@ def main():
     with Cluster(transport=support.TRANSPORT, object_store_memory="32M", net_devices="lo",
                  poll_us=0) as cluster:
         run = Run(seed, cluster)
-        for number in range(int(sys.argv[1]) if sys.argv[1:] else 60):
-            print("episode", number, flush=True)
+        plans = [(opening, each) for opening, steps in OPENINGS.items() for each in steps]
+        plans += [(Episode.play, number % 4 == 3)
+                  for number in range(int(sys.argv[1]) if sys.argv[1:] else 40)]
+        for number, (plan, argument) in enumerate(plans):
+            print("episode", number, plan.__name__, argument, flush=True)
             episode = Episode(run)
             try:
-                episode.play(has_faults=number % 4 == 3)
+                plan(episode, argument)
+                episode.finish()
             finally:
                 for command in episode.running:
                     command.process.kill()
