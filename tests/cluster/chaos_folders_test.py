@@ -220,7 +220,8 @@ class Episode:
                     self.advance(writer, 1, self.dice.choice([signal.SIGKILL, signal.SIGTERM]))
                     self.advance(writer, TO_THE_END)
             elif luck < 0.7 and self.writers:
-                self.advance(self.start_get(self.dice.choice(ROOTS)), self.dice.choice([1, 1, 2, 3]))
+                reader = self.start_get(self.dice.choice(ROOTS))
+                self.advance(reader, self.dice.choice([1, 1, 2, 3]))
             elif 0.7 <= luck < 0.73:
                 self.call_for_one_file()
             elif 0.73 <= luck < 0.85 and self.running:
