@@ -293,7 +293,9 @@ class Run:
     def __init__(self, seed, cluster):
         self.dice, self.scratch = random.Random(seed), cluster.folder / "scratch"
         self.directory = cluster.add_directory(node_loss_timeout_s=2, lease_ms=500)
-        self.nodes = [cluster.add(has_storage=True, ready_by="nodes") for _ in range(3)]
+        # A name may be put anew while its holder is away, and no administrator chooses here.
+        self.nodes = [cluster.add(has_storage=True, ready_by="nodes", unconfirmed_objects="drop")
+                      for _ in range(3)]
         self.away = None
         self.numbers = itertools.count(1)
         self.tally = collections.Counter()

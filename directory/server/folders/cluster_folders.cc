@@ -66,7 +66,9 @@ std::vector<FolderHost::Trouble> ClusterFolders::troubles() const {
     const bool has_listed =
         member.are_copies_known && !(member.is_unsynced() && services_.missing->has_skipped(node));
     if (has_listed && member.record.forgot == Forgot::kNothing) continue;
-    const bool is_awaited = member.is_linked() || services_.members->may_return(node);
+    // One that is present and hides copies waits for its administrator.
+    const bool is_awaited = member.is_linked() ? member.stage != MemberStage::kPresent
+                                               : services_.members->may_return(node);
     all.push_back({node, has_listed, is_awaited, member.record.forgot});
   }
   return all;
