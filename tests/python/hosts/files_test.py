@@ -517,7 +517,7 @@ def test_directories_and_errors(node):
     with pytest.raises(ValueError, match="root"):
         fs.rm("objd://", recursive=True)
     fs.rm("a", recursive=True, maxdepth=1)
-    assert [entry.name for entry in node.list()] == ["a/", "a/b/c"]
+    wait_until(lambda: [entry.name for entry in node.list()] == ["a/", "a/b/c"])
 
 
 def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
