@@ -321,7 +321,7 @@ def test_a_checkpoint_that_is_out_of_reach_or_lost_raises_with_the_way_back():
 def test_a_lost_record_raises_too():
     with private_nodes({"node_loss_timeout_s": 2}, {}) as (survivor, victim):
         save(survivor, 1)
-        victim.put("run/saves", victim.get("run/saves"), replace=True)
+        victim.put("run/saves", victim.get("run/saves"), replace=True, replicas=1)
         support.kill(victim)
         with pytest.raises(objd.LostError, match="back=1"):
             wait_until(lambda: not CheckpointReader(survivor, "run").exists())
