@@ -194,8 +194,7 @@ Status FileWriter::seal() {
   return as_status(status);
 }
 
-// `rest` follows the bytes that this object holds. A part that exists is this writer's, from an
-// attempt whose outcome was unknown.
+// `rest` follows the bytes that this object holds.
 Status FileWriter::store_part(std::span<const std::byte> rest, int32_t timeout_ms) {
   const std::array data{piece_of(gathered_.get(), held_bytes()),
                         piece_of(rest.data(), rest.size())};
@@ -288,13 +287,6 @@ Status FileWriter::link(const obj_item& file, int32_t timeout_ms) {
 
 namespace {
 
-// This node's copy may be outdated, which a read of its bytes would show.
-bool find_here(obj_client* client, const char* name, obj_item& file) {
-  const auto id = std::bit_cast<obj_id>(object_id_from_name(name));
-  return obj_describe_item(client, &id, 0, &file) == OBJ_OK && file.version != 0 &&
-         file.entry.info.data_bytes > 0 && file.part_bytes == 0;
-}
-
 // Returns false if the source has changed, and the target has not.
 OrStatus<bool> copy_for_rename(obj_client* client, const obj_item& source, int32_t timeout_ms,
                                obj_put_options put) {
@@ -354,9 +346,8 @@ Status rename_file(obj_client* client, const char* source, const char* target, i
                    obj_put_options options) {
   options.name = target;
   obj_item file{};
-  bool is_here = find_here(client, source, file);
-  for (bool is_copied = false; !is_copied; is_here = false) {
-    if (const int status = is_here ? 0 : obj_file_stat(client, source, OBJ_LIST_PARTIAL, &file))
+  for (bool is_copied = false; !is_copied;) {
+    if (const int status = obj_file_stat(client, source, OBJ_LIST_PARTIAL, &file))
       return as_status(status);
     const uint32_t state = file.entry.info.state;
     if (state == OBJ_STATE_PREFIX)
